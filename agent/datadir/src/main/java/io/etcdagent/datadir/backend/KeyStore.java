@@ -304,6 +304,9 @@ public final class KeyStore {
         return BoltCheck.of(file, (bucket, key, value) -> {
             switch (bucket) {
                 case "key" -> {
+                    if (isRevisionBump(key, value)) {
+                        return;
+                    }
                     Change change = change(key, value);
                     if (!change.plausible()) {
                         throw new IOException("revision " + change.revision() + " says that it is revision "
@@ -322,11 +325,28 @@ public final class KeyStore {
     /** Visits the changes in the file up to a revision, in order. */
     private void changes(long revision, Consumer<Change> visitor) throws IOException, CorruptionException {
         walk("key", (key, value) -> {
+            if (isRevisionBump(key, value)) {
+                return;
+            }
             Change change = change(key, value);
             if (change.revision() <= revision) {
                 visitor.accept(change);
             }
         });
+    }
+
+    /**
+     * Whether this is the entry without a key that {@code snapshot restore --bump-revision} writes. That option
+     * requires {@code --mark-compacted}, so an empty entry after the last compaction has another cause.
+     */
+    private boolean isRevisionBump(ByteString key, ByteString value) throws IOException {
+        try {
+            return value.isEmpty()
+                    && key.size() == REVISION
+                    && mainRevision(key) <= compaction().revision();
+        } catch (CorruptionException e) {
+            throw new IOException("an entry is empty, and the compacted revision cannot be read", e);
+        }
     }
 
     /** The wanted revision, or the newest one. Fails if the file does not contain it. */

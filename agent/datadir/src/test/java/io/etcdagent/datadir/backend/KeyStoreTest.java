@@ -203,6 +203,27 @@ class KeyStoreTest {
                         .toList());
     }
 
+    @Test
+    void theEntriesOfRevisionBumpsAreNeitherKeysNorCorruption() throws Exception {
+        StoreWriter store = new StoreWriter().put("a", "1").bump(1000).put("b", "2");
+        Path file = Files.write(
+                directory.resolve("db"), store.bump(1000).compacted(2003).write());
+
+        assertEquals(List.of(), read(file, KeyStore::check).damages());
+        assertEquals(2003, read(file, KeyStore::info).revision());
+        assertEquals(List.of("a 2 2 1 0 1", "b 1003 1003 1 0 1"), keys(file, 2003));
+        assertEquals(List.of(), read(file, KeyStore::leases).leases());
+    }
+
+    @Test
+    void anEmptyEntryAfterTheLastCompactionIsCorruption() throws Exception {
+        Path file = Files.write(
+                directory.resolve("db"),
+                new StoreWriter().put("a", "1").compacted(2).bump(1).write());
+
+        assertEquals(1, read(file, KeyStore::check).damages().size());
+    }
+
     /** Simulates commits with two files, one with a single key and one with many, which overwrite each other. */
     @Test
     void aReadDuringCommitsSeesASingleCommitOrFails() throws Exception {

@@ -61,6 +61,13 @@ public final class StoreWriter {
         return this;
     }
 
+    /** Adds the entry without a value that {@code snapshot restore --bump-revision} writes. */
+    public StoreWriter bump(long amount) {
+        revision += amount;
+        changes.add(Entry.of(name(revision, ""), new byte[0]));
+        return this;
+    }
+
     public StoreWriter lease(long id, long ttl) {
         leases.add(Entry.of(ByteBuffer.allocate(8).putLong(id).array(), message(number(1, id), number(2, ttl))));
         return this;
