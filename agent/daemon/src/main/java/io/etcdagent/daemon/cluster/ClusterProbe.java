@@ -12,12 +12,15 @@ import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.etcd.MemberStatus;
+import io.etcdagent.daemon.etcd.PortState;
+import io.etcdagent.daemon.etcd.TlsFailure;
 import io.etcdagent.daemon.time.Deadline;
 import io.etcdagent.daemon.time.Time;
 import java.net.URI;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collection;
+import java.util.HashSet;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -52,6 +55,9 @@ public final class ClusterProbe {
      * timeout, so that an election does not look like an outage.
      */
     private static final Duration CALL = Duration.ofSeconds(2);
+
+    /** How long a connection attempt to a port of a member that did not respond may take. */
+    private static final Duration PORT_TIMEOUT = Duration.ofMillis(500);
 
     /** How long a probe of all members may take. A member that has not answered by then counts as unreachable. */
     static final Duration WHOLE = Duration.ofSeconds(6);
@@ -102,8 +108,18 @@ public final class ClusterProbe {
         }
 
         private Answer silence(Optional<String> why) {
+            return silence(why, Optional.empty(), Set.of());
+        }
+
+        private Answer silence(Optional<String> reason, Optional<TlsFailure> tlsFailure, Set<URI> misdirected) {
             return new Answer(
-                    endpoints.stream().findFirst(), Optional.empty(), Optional.empty(), why, Optional.empty());
+                    endpoints.stream().findFirst(),
+                    Optional.empty(),
+                    Optional.empty(),
+                    reason,
+                    Optional.empty(),
+                    tlsFailure,
+                    misdirected);
         }
     }
 
@@ -111,16 +127,20 @@ public final class ClusterProbe {
      * The answer of one member. The other fields are the same as in {@link MemberObservation}.
      *
      * @param list the member list that this member returned after the linearizable read
+     * @param misdirected the endpoints that lead to another member of the same cluster, as {@code localhost} may
      */
     record Answer(
             Optional<URI> endpoint,
             Optional<MemberStatus> status,
             Optional<String> readFailure,
             Optional<String> statusFailure,
-            Optional<MemberList> list) {
+            Optional<MemberList> list,
+            Optional<TlsFailure> tlsFailure,
+            Set<URI> misdirected) {
 
         private MemberObservation of(Member member) {
-            return new MemberObservation(member, endpoint, status, readFailure, statusFailure);
+            Liveness liveness = status.isPresent() || tlsFailure.isPresent() ? Liveness.ALIVE : Liveness.UNKNOWN;
+            return new MemberObservation(member, endpoint, status, readFailure, statusFailure, liveness, tlsFailure);
         }
 
         /**
@@ -231,7 +251,7 @@ public final class ClusterProbe {
     private ClusterView probe(boolean withAlarms) throws InterruptedException {
         moved.getAndSet(Optional.empty()).ifPresent(known::moveTo);
         Deadline deadline = time.after(WHOLE);
-        Question local = new Question(Optional.empty(), List.of(localEndpoint));
+        Question local = localQuestion();
         Map<Question, Answer> answers = new LinkedHashMap<>();
         ask(Stream.concat(Stream.of(local), others(known.list())), answers, deadline);
         Optional<ForeignCluster> foreign = local.answerIn(answers).status().flatMap(this::foreign);
@@ -250,19 +270,19 @@ public final class ClusterProbe {
         if (list.isPresent() && (confirmed || known.list().isEmpty())) {
             known.rememberList(list.get());
         }
-        List<MemberObservation> observations = list.map(MemberList::members).orElse(List.of()).stream()
-                .map(member -> (isLocal(member) ? local : Question.to(member))
-                        .answerIn(answers)
-                        .of(member))
-                .toList();
+        List<MemberObservation> observations = new ArrayList<>();
+        for (Member member : list.map(MemberList::members).orElse(List.of())) {
+            observations.add(questionTo(member).answerIn(answers).of(member));
+        }
         Alarms alarms = list.isPresent()
                 ? alarms(observations, withAlarms, deadline)
                 : new Alarms(List.of(), here.statusFailure());
+        probePorts(observations, answers, deadline);
         ClusterView seen = new ClusterView(
                 list,
                 confirmed ? Duration.ZERO : known.listAge(),
                 known.local(),
-                observations,
+                List.copyOf(observations),
                 alarms.active(),
                 alarms.failure(),
                 time.nanos(),
@@ -270,6 +290,61 @@ public final class ClusterProbe {
                 loss.get());
         last = Optional.of(seen);
         return seen;
+    }
+
+    private Question localQuestion() {
+        return new Question(Optional.empty(), List.of(localEndpoint));
+    }
+
+    private Question questionTo(Member member) {
+        return isLocal(member) ? localQuestion() : Question.to(member);
+    }
+
+    /**
+     * Determines the liveness of the members that did not respond, in parallel, and updates their observations. An etcd
+     * that starts without a quorum listens, but serves no client.
+     */
+    private void probePorts(List<MemberObservation> observations, Map<Question, Answer> answers, Deadline deadline)
+            throws InterruptedException {
+        List<MemberObservation> silent = observations.stream()
+                .filter(observation -> observation.liveness() == Liveness.UNKNOWN)
+                .toList();
+        if (silent.isEmpty()) {
+            return;
+        }
+        List<Callable<Liveness>> probes = new ArrayList<>();
+        for (MemberObservation observation : silent) {
+            Question question = questionTo(observation.member());
+            Set<URI> misdirected = question.answerIn(answers).misdirected();
+            List<URI> urls = Stream.concat(observation.member().peerUrls().stream(), question.endpoints().stream())
+                    .filter(url -> !misdirected.contains(url))
+                    .toList();
+            probes.add(() -> liveness(urls, deadline));
+        }
+        List<Future<Liveness>> results =
+                executor.invokeAll(probes, deadline.remaining().toNanos(), TimeUnit.NANOSECONDS);
+        for (int i = 0; i < silent.size(); i++) {
+            MemberObservation observation = silent.get(i);
+            try {
+                observations.set(
+                        observations.indexOf(observation),
+                        observation.with(results.get(i).get()));
+            } catch (ExecutionException | CancellationException e) {
+                log.debug("Cannot probe the ports of {}", observation.member().label(), e);
+            }
+        }
+    }
+
+    private Liveness liveness(List<URI> urls, Deadline deadline) {
+        boolean allRefused = !urls.isEmpty();
+        for (URI url : urls) {
+            PortState state = connections.probePort(url, deadline.atMost(PORT_TIMEOUT));
+            if (state == PortState.OPEN) {
+                return Liveness.ALIVE;
+            }
+            allRefused &= state == PortState.REFUSED;
+        }
+        return allRefused ? Liveness.DEAD : Liveness.UNKNOWN;
     }
 
     private boolean isLocal(Member member) {
@@ -382,6 +457,8 @@ public final class ClusterProbe {
         }
         Duration share = CALL.dividedBy(question.endpoints().size());
         List<String> failures = new ArrayList<>();
+        Optional<TlsFailure> tlsFailure = Optional.empty();
+        Set<URI> misdirected = new HashSet<>();
         for (URI endpoint : question.endpoints()) {
             try {
                 EtcdConnection connection = connections.to(endpoint);
@@ -391,11 +468,15 @@ public final class ClusterProbe {
                     return furtherAnswer(connection, status, deadline);
                 }
                 failures.add(stranger.get() + ", answers at " + endpoint);
+                if (recorded.equals(Optional.of(status.clusterId()))) {
+                    misdirected.add(endpoint);
+                }
             } catch (EtcdException e) {
                 failures.add(e.getMessage());
+                tlsFailure = tlsFailure.or(e::tlsFailure);
             }
         }
-        return question.silence(Optional.of(String.join("; ", failures)));
+        return question.silence(Optional.of(String.join("; ", failures)), tlsFailure, misdirected);
     }
 
     /** Describes the member that answers instead of the expected one; empty if the expected one answers. */
@@ -431,7 +512,14 @@ public final class ClusterProbe {
         } catch (EtcdException e) {
             log.warn("{} returned its status, but no member list: {}", connection.endpoint(), e.getMessage());
         }
-        return new Answer(Optional.of(connection.endpoint()), Optional.of(status), readFailure, Optional.empty(), list);
+        return new Answer(
+                Optional.of(connection.endpoint()),
+                Optional.of(status),
+                readFailure,
+                Optional.empty(),
+                list,
+                Optional.empty(),
+                Set.of());
     }
 
     /**

@@ -6,6 +6,7 @@ import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.etcd.MemberStatus;
+import io.etcdagent.daemon.etcd.TlsFailure;
 import java.net.URI;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -64,13 +65,34 @@ public record ClusterView(
      * @param readFailure why a linearizable read through this member failed. Empty if the read succeeded, or if none
      *     was tried: a learner serves none, and an unstarted member has no endpoint
      * @param statusFailure why there is no status; empty if there is one, or if the member has no endpoint
+     * @param liveness whether a process runs at the member's addresses
+     * @param tlsFailure set if there is no status because the TLS handshake failed
      */
     public record MemberObservation(
             Member member,
             Optional<URI> endpoint,
             Optional<MemberStatus> status,
             Optional<String> readFailure,
-            Optional<String> statusFailure) {
+            Optional<String> statusFailure,
+            Liveness liveness,
+            Optional<TlsFailure> tlsFailure) {
+
+        /** An observation in which the status is the only evidence of liveness. */
+        public MemberObservation(
+                Member member,
+                Optional<URI> endpoint,
+                Optional<MemberStatus> status,
+                Optional<String> readFailure,
+                Optional<String> statusFailure) {
+            this(
+                    member,
+                    endpoint,
+                    status,
+                    readFailure,
+                    statusFailure,
+                    status.isPresent() ? Liveness.ALIVE : Liveness.UNKNOWN,
+                    Optional.empty());
+        }
 
         /** Whether the member works: it has joined and answers, and a voter also serves linearizable reads. */
         public boolean healthy() {
@@ -84,6 +106,10 @@ public record ClusterView(
 
         MemberObservation with(MemberStatus newer) {
             return new MemberObservation(member, endpoint, Optional.of(newer), readFailure, statusFailure);
+        }
+
+        MemberObservation with(Liveness probed) {
+            return new MemberObservation(member, endpoint, status, readFailure, statusFailure, probed, tlsFailure);
         }
     }
 
@@ -227,6 +253,11 @@ public record ClusterView(
         return observations.stream()
                 .filter(observation -> observation.member().id().equals(id))
                 .findFirst();
+    }
+
+    /** Whether a process runs at the member's addresses; unknown for a member that was not probed. */
+    public Liveness liveness(Member member) {
+        return of(member.id()).map(MemberObservation::liveness).orElse(Liveness.UNKNOWN);
     }
 
     /** The status that was returned at that member's endpoint, if any. */

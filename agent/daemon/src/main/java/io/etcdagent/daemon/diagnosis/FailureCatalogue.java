@@ -407,7 +407,7 @@ final class FailureCatalogue {
                     .next("openssl x509 -in FILE -noout -ext subjectAltName; renew it with every name and address")
                     .avoid(KEEP_TLS, DOES_NOT_HELP),
             failure("tls-rejected", IMPAIRING)
-                    .logs("rejected connection.*(?:tls|x509|remote error|EOF)")
+                    .logs("rejected connection.*(?:tls|x509|remote error)")
                     .logs("remote error: tls: ")
                     .logs("tls: first record does not look like a TLS handshake")
                     .needs(Evidence::anyMemberNotServing)

@@ -1,6 +1,7 @@
 package io.etcdagent.daemon.etcd;
 
 import java.net.URI;
+import java.time.Duration;
 
 /** The connections to members, one for each endpoint. They share one event loop and the same certificates. */
 public interface EtcdConnections extends AutoCloseable {
@@ -10,6 +11,11 @@ public interface EtcdConnections extends AutoCloseable {
      * member may advertise a Unix socket, or https where no certificate authority is configured.
      */
     EtcdConnection to(URI endpoint);
+
+    /** Whether something accepts TCP connections at a client or peer URL. Implementations without sockets cannot say. */
+    default PortState probePort(URI url, Duration timeout) {
+        return PortState.UNKNOWN;
+    }
 
     @Override
     void close();

@@ -1,6 +1,7 @@
 package io.etcdagent.daemon.etcd;
 
 import java.util.Objects;
+import java.util.Optional;
 import java.util.OptionalLong;
 import org.jspecify.annotations.Nullable;
 
@@ -62,5 +63,10 @@ public final class EtcdException extends Exception {
 
     public Kind kind() {
         return kind;
+    }
+
+    /** Why the TLS handshake failed; empty if the call failed for another reason. */
+    public Optional<TlsFailure> tlsFailure() {
+        return TlsFailure.of(this);
     }
 }

@@ -8,6 +8,7 @@ import io.netty.channel.EventLoopGroup;
 import java.net.InetAddress;
 import java.net.URI;
 import java.net.UnknownHostException;
+import java.time.Duration;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -71,6 +72,11 @@ public final class GrpcConnections implements EtcdConnections {
     @Override
     public synchronized EtcdConnection to(URI endpoint) {
         return members.computeIfAbsent(endpoint, this::member);
+    }
+
+    @Override
+    public PortState probePort(URI url, Duration timeout) {
+        return PortState.probe(url, timeout);
     }
 
     private EtcdMember member(URI endpoint) {

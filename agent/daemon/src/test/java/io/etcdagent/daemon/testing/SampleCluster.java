@@ -5,12 +5,14 @@ import io.etcdagent.daemon.cluster.ClusterView.DataLoss;
 import io.etcdagent.daemon.cluster.ClusterView.ForeignCluster;
 import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.cluster.HealthObservation;
+import io.etcdagent.daemon.cluster.Liveness;
 import io.etcdagent.daemon.etcd.Alarm;
 import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.etcd.MemberStatus;
+import io.etcdagent.daemon.etcd.TlsFailure;
 import io.etcdagent.daemon.gates.ConfiguredMember;
 import io.etcdagent.daemon.gates.RecoverGates;
 import io.etcdagent.daemon.gates.RecoverGates.DataState;
@@ -57,6 +59,8 @@ public final class SampleCluster {
         private long inUse = 20480;
         private List<String> errors = List.of();
         private boolean silent;
+        private Liveness liveness = Liveness.DEAD;
+        private Optional<TlsFailure> tlsFailure = Optional.empty();
         private boolean readFails;
         private boolean asked = true;
 
@@ -79,7 +83,9 @@ public final class SampleCluster {
                     Optional.of(member.clientUrls().get(0)),
                     Optional.of(status).filter(any -> !silent),
                     Optional.of("timed out").filter(any -> readFails && !silent),
-                    Optional.of("refused").filter(any -> silent));
+                    Optional.of("refused").filter(any -> silent),
+                    silent ? liveness : Liveness.ALIVE,
+                    tlsFailure.filter(any -> silent));
         }
     }
 
@@ -160,8 +166,22 @@ public final class SampleCluster {
 
     // ---- what the members answer ----
 
+    /** The member is dead: its host refuses connections. */
     public SampleCluster silent(int number) {
-        return answers(number, member -> member.silent = true);
+        return silent(number, Liveness.DEAD);
+    }
+
+    /** The member returns no status. */
+    public SampleCluster silent(int number, Liveness liveness) {
+        return answers(number, member -> {
+            member.silent = true;
+            member.liveness = liveness;
+        });
+    }
+
+    /** The member is alive, but the TLS handshake with it fails. */
+    public SampleCluster tlsFails(int number, TlsFailure reason) {
+        return silent(number, Liveness.ALIVE).answers(number, member -> member.tlsFailure = Optional.of(reason));
     }
 
     /** The member answers, and is healthy. */

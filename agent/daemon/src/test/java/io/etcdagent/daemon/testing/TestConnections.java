@@ -6,6 +6,7 @@ import io.etcdagent.daemon.etcd.EtcdConnection;
 import io.etcdagent.daemon.etcd.EtcdConnections;
 import io.etcdagent.daemon.etcd.EtcdLogin;
 import io.etcdagent.daemon.etcd.GrpcConnections;
+import io.etcdagent.daemon.etcd.PortState;
 import io.etcdagent.daemon.etcd.TlsFiles;
 import io.etcdagent.testkit.EtcdProcess;
 import io.etcdagent.testkit.LocalCluster;
@@ -16,6 +17,7 @@ import io.netty.channel.epoll.EpollIoHandler;
 import io.netty.channel.epoll.EpollSocketChannel;
 import java.net.URI;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.ExecutorService;
@@ -68,6 +70,11 @@ public final class TestConnections implements EtcdConnections {
     @Override
     public EtcdConnection to(URI endpoint) {
         return connections.to(endpoint);
+    }
+
+    @Override
+    public PortState probePort(URI url, Duration timeout) {
+        return connections.probePort(url, timeout);
     }
 
     /** The connection to a member. */

@@ -1,0 +1,52 @@
+package io.etcdagent.daemon.etcd;
+
+import java.io.IOException;
+import java.net.ConnectException;
+import java.net.InetAddress;
+import java.net.InetSocketAddress;
+import java.net.Proxy;
+import java.net.Socket;
+import java.net.URI;
+import java.net.UnknownHostException;
+import java.time.Duration;
+
+/** The result of a TCP connection attempt. */
+public enum PortState {
+    OPEN,
+    REFUSED,
+    /** A timeout, no route, a host name that does not resolve, or a URL without a TCP port. */
+    UNKNOWN;
+
+    /**
+     * Connects and disconnects without sending anything. A host name counts as refused only if all its addresses are.
+     *
+     * @param timeout for everything except resolving the host name
+     */
+    static PortState probe(URI url, Duration timeout) {
+        int port = UrlHost.port(url);
+        if (port < 0 || port > 0xffff || !String.valueOf(url.getScheme()).startsWith("http")) {
+            return UNKNOWN;
+        }
+        InetAddress[] addresses;
+        try {
+            addresses = InetAddress.getAllByName(UrlHost.of(url));
+        } catch (UnknownHostException e) {
+            return UNKNOWN;
+        }
+        // Zero would mean no timeout.
+        int timeoutMillis = (int) Math.max(1, timeout.toMillis() / addresses.length);
+        PortState state = REFUSED;
+        for (InetAddress address : addresses) {
+            try (Socket socket = new Socket(Proxy.NO_PROXY)) {
+                socket.connect(new InetSocketAddress(address, port), timeoutMillis);
+                return OPEN;
+            } catch (IOException e) {
+                // The kernel's own timeout is a ConnectException too, but takes at least 3 s.
+                if (!(e instanceof ConnectException)) {
+                    state = UNKNOWN;
+                }
+            }
+        }
+        return state;
+    }
+}
