@@ -1046,6 +1046,15 @@ components:
         evidence: { type: string, description: What was seen. }
         remedy: { type: string, description: "What would clear it, absent when it passed." }
         overridden: { type: boolean, description: "Whether it did not pass, but was overridden." }
+        retryWith: { $ref: "#/components/schemas/RetryOption", description: "Absent if no option gets past it, or if that is not advisable." }
+
+    RetryOption:
+      description: An option of etcd-agentctl that gets the same command past a gate.
+      type: object
+      required: [option]
+      properties:
+        option: { type: string, description: "Such as --override." }
+        value: { type: string, description: Absent for a flag. }
 
     DiagnosisReport:
       type: object
@@ -1394,6 +1403,7 @@ components:
         settleMillis: { type: integer, format: int64, description: How long the start gates must hold for each member. }
         failureBudget: { type: integer, format: int32, description: How many members may fail without a pause. }
         ifVersionOlderThan: { type: string, description: Members of this version of etcd or a newer one are skipped. }
+        window: { type: string, description: Its maintenance window. }
         pause: { $ref: "#/components/schemas/RolloutPause", description: "While it is paused." }
         notes:
           type: array

@@ -12,6 +12,7 @@ import org.jspecify.annotations.Nullable;
  * @param settleMillis how long the start gates must hold for each member
  * @param failureBudget how many members may fail without a pause
  * @param ifVersionOlderThan members of this version of etcd or a newer one are skipped
+ * @param window its maintenance window, as the request gave it
  * @param pause who paused it and why, while it is paused
  * @param notes its maintenance window, if it has one, and members that joined the cluster or were removed since it
  *     started
@@ -34,6 +35,7 @@ public record RolloutView(
         long settleMillis,
         int failureBudget,
         @Nullable String ifVersionOlderThan,
+        @Nullable String window,
         @Nullable RolloutPause pause,
         List<String> notes,
         List<GateView> gates,

@@ -1,6 +1,7 @@
 package io.etcdagent.ctl;
 
 import io.etcdagent.ctl.terminal.Terminal;
+import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.client.AgentClient;
 import io.etcdagent.protocol.client.AgentException;
 import io.etcdagent.protocol.client.AgentProblem;
@@ -11,6 +12,7 @@ import java.time.Instant;
 import java.time.InstantSource;
 import java.util.List;
 import java.util.Locale;
+import java.util.Optional;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
@@ -18,6 +20,7 @@ import picocli.CommandLine.Command;
 import picocli.CommandLine.IVersionProvider;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
+import picocli.CommandLine.ParseResult;
 import picocli.CommandLine.ScopeType;
 
 /** The options that all commands share. From these, commands get the agent to ask and the terminal to print to. */
@@ -67,6 +70,9 @@ final class EtcdAgentCtl {
 
     /** Created when a command first needs it. Help and the commands that read files do not. */
     private @Nullable AgentClient agent;
+
+    /** The operator's command line; null until it is parsed. */
+    private @Nullable ParseResult parsed;
 
     private long flushed = System.nanoTime();
 
@@ -133,6 +139,22 @@ final class EtcdAgentCtl {
             }
             throw problem;
         }
+    }
+
+    void setParsed(ParseResult parsed) {
+        this.parsed = parsed;
+    }
+
+    /** The operator's command with the options that get it past these gates; empty unless there are such options. */
+    Optional<FollowUpCommand> commandPast(List<GateView> gates) {
+        return parsed == null ? Optional.empty() : FollowUpCommand.past(gates, parsed);
+    }
+
+    /** The last line of a refusal, if repeating the command with more options would get past all failed gates. */
+    Optional<String> retryHint(List<GateView> gates) {
+        return gates.stream().allMatch(GateView::passed)
+                ? Optional.empty()
+                : commandPast(gates).map(command -> "to proceed anyway: " + command);
     }
 
     /** Refuses a command that will ask for confirmation if nobody can answer. */

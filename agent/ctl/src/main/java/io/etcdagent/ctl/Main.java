@@ -208,6 +208,7 @@ public final class Main {
         if (help != null) {
             return help;
         }
+        ctl.setParsed(parsed);
         List<CommandLine> path = parsed.asCommandLineList();
         CommandLine line = path.get(path.size() - 1);
         if (!(line.getCommand() instanceof Subcommand command)) {
@@ -270,6 +271,7 @@ public final class Main {
                     + " etcd-agentctl: etcd-agentctl --version");
         } else if (failure instanceof AgentProblem problem) {
             GatesCommand.notOpen(problem.gates()).forEach(this::hint);
+            ctl.retryHint(problem.gates()).ifPresent(this::hint);
             code = code(problem);
         }
         command.next(failure).ifPresent(this::hint);

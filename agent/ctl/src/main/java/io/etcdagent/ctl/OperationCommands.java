@@ -381,7 +381,15 @@ final class OperationCommands {
 
         @Override
         public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandFailure, IOException, InterruptedException {
-            if (dryRun || name != null) {
+            if (dryRun) {
+                OperationView plan = runToItsEnd(ctl, rebuild(name));
+                if (plan.state() == OperationState.SUCCEEDED && !ctl.json()) {
+                    ctl.commandPast(plan.gates())
+                            .ifPresent(command -> ctl.terminal().print("to rebuild: " + command.without("--dry-run")));
+                }
+                return exitCode(plan);
+            }
+            if (name != null) {
                 return runOperation(ctl, rebuild(name));
             }
             if (!ctl.terminal().asks()) {
@@ -459,7 +467,11 @@ final class OperationCommands {
     /** Starts an operation and shows its progress until it ends. */
     static ExitCode runOperation(EtcdAgentCtl ctl, OperationRequest request)
             throws AgentException, CommandFailure, InterruptedException {
-        return switch (runToItsEnd(ctl, request).state()) {
+        return exitCode(runToItsEnd(ctl, request));
+    }
+
+    private static ExitCode exitCode(OperationView ended) {
+        return switch (ended.state()) {
             case SUCCEEDED -> ExitCode.DONE;
             case REFUSED -> ExitCode.REFUSED;
             case RUNNING, CANCELLED, FAILED -> ExitCode.FAILED;
@@ -505,6 +517,9 @@ final class OperationCommands {
         }
         if (!ctl.json()) {
             terminal.print(request.dryRun() ? dryRunResult(ended) : result(ended));
+            if (ended.state() == OperationState.REFUSED) {
+                ctl.retryHint(ended.gates()).ifPresent(terminal::print);
+            }
         }
         return ended;
     }

@@ -7,6 +7,7 @@ import io.etcdagent.ctl.terminal.Colour;
 import io.etcdagent.ctl.terminal.Table;
 import io.etcdagent.ctl.terminal.Text;
 import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationView.BackendSpace;
 import io.etcdagent.protocol.Phase;
 import io.etcdagent.protocol.RolloutKind;
@@ -16,6 +17,7 @@ import io.etcdagent.protocol.RolloutView.RolloutMemberState;
 import io.etcdagent.protocol.RolloutView.RolloutMemberView;
 import io.etcdagent.protocol.RolloutView.RolloutPause;
 import io.etcdagent.protocol.RolloutsView;
+import java.math.BigDecimal;
 import java.time.Instant;
 import java.util.ArrayList;
 import java.util.List;
@@ -292,11 +294,35 @@ final class RolloutText {
                         .collect(Collectors.joining(","));
                 yield left.isEmpty() || rollout.kind() != RolloutKind.RESTART
                         ? List.of()
-                        : List.of("to plan the rest: etcd-agentctl rolling-restart --members " + left
-                                + said(" --between ", rollout.between()) + " --dry-run");
+                        : List.of("to plan the rest: " + repeat(rollout, left).flag("--dry-run"));
             }
             case SUCCEEDED, PLANNED -> List.of();
         };
+    }
+
+    /** The same rolling restart for other members. */
+    private static FollowUpCommand repeat(RolloutView rollout, String members) {
+        FollowUpCommand command = new FollowUpCommand("etcd-agentctl rolling-restart").option("--members", members);
+        if (!OperationRequest.reboots(rollout.between())) {
+            command.option("--between", rollout.between());
+        } else if (OperationRequest.REBOOT.equals(rollout.between())) {
+            command.flag("--reboot");
+        } else {
+            command.flag("--reboot").flag("--if-required");
+        }
+        if (rollout.settleMillis() != OperationRequest.settle(null).toMillis()) {
+            command.option(
+                    "--settle",
+                    BigDecimal.valueOf(rollout.settleMillis(), 3)
+                                    .stripTrailingZeros()
+                                    .toPlainString() + "s");
+        }
+        if (rollout.failureBudget() != 0) {
+            command.option("--failure-budget", String.valueOf(rollout.failureBudget()));
+        }
+        return command.option("--if-version-older-than", rollout.ifVersionOlderThan())
+                .option("--window", rollout.window())
+                .option("--reason", rollout.reason());
     }
 
     private static String label(RolloutMemberView member) {

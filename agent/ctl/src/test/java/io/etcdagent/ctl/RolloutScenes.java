@@ -203,6 +203,7 @@ final class RolloutScenes {
                 2000,
                 1,
                 evil,
+                null,
                 new RolloutPause(evil, evil, evil),
                 List.of(evil),
                 List.of(),

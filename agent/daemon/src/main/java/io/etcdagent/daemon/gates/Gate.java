@@ -1,6 +1,7 @@
 package io.etcdagent.daemon.gates;
 
 import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.GateView.RetryOption;
 import java.util.List;
 import java.util.Set;
 import java.util.function.Function;
@@ -24,23 +25,33 @@ public record Gate<S>(String name, boolean hard, Function<S, Finding> judge) {
      *
      * @param evidence what was seen, naming members by name and id
      * @param remedy what would open the gate, with a command to run; null if the gate is open
+     * @param retry the option that gets the same command past the gate; null if there is none to suggest
      */
-    record Finding(String evidence, @Nullable String remedy) {
+    record Finding(
+            String evidence,
+            @Nullable String remedy,
+            @Nullable RetryOption retry) {
+
+        /** Has etcd-agentctl print the operator's command again, with this option added. */
+        Finding retryWith(RetryOption option) {
+            return new Finding(evidence, remedy, option);
+        }
 
         /** The result for a gate, after the operator's overrides: a hard gate stays closed. */
         GateView of(String gate, boolean hard, Set<String> overrides) {
             boolean open = remedy == null;
             boolean overridden = !open && !hard && overrides.contains(gate);
-            return new GateView(gate, hard, open || overridden, evidence, remedy, overridden);
+            return new GateView(
+                    gate, hard, open || overridden, evidence, remedy, overridden, overridden ? null : retry);
         }
     }
 
     static Finding open(String evidence) {
-        return new Finding(evidence, null);
+        return new Finding(evidence, null, null);
     }
 
     static Finding closed(String evidence, String remedy) {
-        return new Finding(evidence, remedy);
+        return new Finding(evidence, remedy, null);
     }
 
     static <S> Gate<S> hard(String name, Function<S, Finding> judge) {

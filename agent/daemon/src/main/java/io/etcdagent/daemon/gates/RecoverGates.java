@@ -18,6 +18,7 @@ import io.etcdagent.daemon.gates.StopGates.RecordState;
 import io.etcdagent.daemon.unit.ManualCommands;
 import io.etcdagent.daemon.unit.UnitState;
 import io.etcdagent.protocol.FileSize;
+import io.etcdagent.protocol.GateView.RetryOption;
 import java.util.List;
 import java.util.Optional;
 import java.util.Set;
@@ -300,8 +301,9 @@ public final class RecoverGates {
                     other.remedy());
         }
         return closed(
-                "It is not known why this member is down: " + ((FailureCause.Unknown) cause).words(),
-                "See: etcd-agentctl diagnose. If you know that its data is lost: etcd-agentctl recover --override"
-                        + " data-unusable --reason TEXT");
+                        "It is not known why this member is down: " + ((FailureCause.Unknown) cause).words(),
+                        "See: etcd-agentctl diagnose. If you know that its data is lost, repeat the command with"
+                                + " --override data-unusable")
+                .retryWith(RetryOption.override("data-unusable"));
     }
 }

@@ -16,6 +16,7 @@ import io.etcdagent.daemon.etcd.MemberStatus;
 import io.etcdagent.daemon.gates.Gate.Finding;
 import io.etcdagent.daemon.unit.ManualCommands;
 import io.etcdagent.daemon.unit.UnitState;
+import io.etcdagent.protocol.GateView.RetryOption;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collection;
@@ -281,7 +282,8 @@ public final class StopGates {
         return allowOutage
                 ? open(others.quorumCount() + "; the operator accepted that a cluster of " + voters
                         + " has no quorum until this member is up again.")
-                : closed(others.quorumCount() + ": there is no quorum until this member is up again.", ACCEPT_OUTAGE);
+                : closed(others.quorumCount() + ": there is no quorum until this member is up again.", ACCEPT_OUTAGE)
+                        .retryWith(new RetryOption("--allow-outage", null));
     }
 
     /**

@@ -8,6 +8,7 @@ import io.etcdagent.daemon.gates.RecoverGates.DataState;
 import io.etcdagent.daemon.storage.DataDirectory;
 import io.etcdagent.daemon.storage.DataDirectory.Rename;
 import io.etcdagent.daemon.time.Time;
+import io.etcdagent.protocol.ShellWords;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.file.DirectoryStream;
@@ -113,12 +114,8 @@ public class MemberData {
 
     /** The command that deletes the old data, for an operator to copy. */
     static String deletion(List<Path> kept) {
-        return "rm -r -- " + kept.stream().map(path -> quoted(path.toString())).collect(Collectors.joining(" "));
-    }
-
-    /** Quoted for a POSIX shell. */
-    private static String quoted(String word) {
-        return word.matches("[A-Za-z0-9_./:@%+=,-]+") ? word : "'" + word.replace("'", "'\\''") + "'";
+        return "rm -r -- "
+                + kept.stream().map(path -> ShellWords.quote(path.toString())).collect(Collectors.joining(" "));
     }
 
     /** The current size of the data in bytes, as far as it can be read. It grows while a new member copies its data. */

@@ -336,6 +336,7 @@ public record Rollout(
                 view.settleMillis(),
                 view.failureBudget(),
                 view.ifVersionOlderThan(),
+                view.window(),
                 pause,
                 notes,
                 gates,

@@ -152,6 +152,7 @@ public final class RolloutPlanner {
                 OperationRequest.settle(request.settleSeconds()).toMillis(),
                 request.failureBudget(),
                 olderThan(request).map(EtcdVersion::toString).orElse(null),
+                request.window(),
                 null,
                 window.map(known -> "no member is stopped outside of the window " + known.text()).stream()
                         .toList(),

@@ -182,6 +182,7 @@ public final class Samples {
                 2000,
                 0,
                 null,
+                null,
                 state == RolloutState.PAUSED ? new RolloutPause("uid=0 (root) pid=1", "the pager", TIME) : null,
                 List.of(),
                 List.of(),

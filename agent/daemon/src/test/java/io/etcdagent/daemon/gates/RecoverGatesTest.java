@@ -237,7 +237,7 @@ class RecoverGatesTest extends GateTable {
                 lost().cause(UNKNOWN),
                 "data-unusable",
                 "It is not known why this member is down: The log says nothing.",
-                "--override data-unusable --reason TEXT");
+                "--override data-unusable");
     }
 
     @Test

@@ -44,6 +44,7 @@ final class Example {
                 failureBudget,
                 null,
                 null,
+                null,
                 List.of(),
                 List.of(),
                 List.of(member(M3, "m3"), member(M1, "m1"), member(M2, "m2")),

@@ -1,0 +1,106 @@
+package io.etcdagent.ctl;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+
+import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.GateView.RetryOption;
+import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.OperationRequest;
+import io.etcdagent.protocol.OperationState;
+import io.etcdagent.protocol.Phase;
+import io.etcdagent.protocol.Problem;
+import io.etcdagent.protocol.client.ScriptedAgent;
+import io.etcdagent.protocol.client.ScriptedAgent.Script;
+import io.etcdagent.protocol.json.Messages;
+import java.nio.charset.StandardCharsets;
+import java.util.List;
+import org.jspecify.annotations.Nullable;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+
+/** Runs the command that a refusal prints through a real shell, and compares the request that it sends. */
+@Timeout(60)
+class FollowUpCommandTest extends CtlFixture {
+
+    private static GateView failed(String name, @Nullable RetryOption retry) {
+        return new GateView(name, false, false, "Evidence.", "Remedy", false, retry);
+    }
+
+    private static Script ended(OperationState state, GateView... gates) {
+        return ScriptedAgent.json(Samples.operation(OperationKind.REBUILD, state, Phase.CHECK, "ended", gates));
+    }
+
+    private OperationRequest followUp(Script response, String... arguments) throws Exception {
+        ScriptedAgent agent = agent(response, ended(OperationState.SUCCEEDED));
+        Result result = ctl(arguments);
+        String output = (result.out() + result.err()).strip();
+        String printed = output.substring(output.lastIndexOf(": etcd-agentctl ") + ": etcd-agentctl ".length());
+        Process shell = new ProcessBuilder("sh", "-c", "printf '%s\\n' " + printed).start();
+        String words = new String(shell.getInputStream().readAllBytes(), StandardCharsets.UTF_8);
+        assertEquals(0, ctl(words.lines().toArray(String[]::new)).code(), printed);
+        return Messages.read(agent.received().get(1).body().getBytes(StandardCharsets.UTF_8), OperationRequest.class);
+    }
+
+    @Test
+    void repeatsAllOptionsAndAddsThoseOfAllFailedGates() throws Exception {
+        OperationRequest request = followUp(
+                ended(
+                        OperationState.REFUSED,
+                        failed("newest-data", RetryOption.override("newest-data")),
+                        failed("confirmed", new RetryOption("--confirm", "1f"))),
+                "--timeout=20s",
+                "rebuild",
+                "--backup",
+                "/srv/it's a $(backup).db",
+                "--confirm=wrong",
+                "--override=intact-data",
+                "--reason=--dry-run; \"lost\"",
+                "--settle",
+                "5s");
+
+        assertEquals(
+                OperationRequest.of(OperationKind.REBUILD)
+                        .withBackup("/srv/it's a $(backup).db")
+                        .withCluster("1f")
+                        .withOverrides(List.of("intact-data", "newest-data"))
+                        .withReason("--dry-run; \"lost\"")
+                        .withSettleSeconds(5.0),
+                request);
+    }
+
+    @Test
+    void followsARefusalThatNeverBecameAnOperation() throws Exception {
+        List<GateView> gates = List.of(
+                failed("quorum-without-me", new RetryOption("--allow-outage", null)),
+                failed("caught-up", RetryOption.override("caught-up")));
+        Script refusal = ScriptedAgent.problem(409, new Problem("urn:x", "Refused", 409, "refused", gates));
+
+        assertEquals(
+                OperationRequest.of(OperationKind.RESTART)
+                        .withBetween("upgrade")
+                        .withAllowOutage(true)
+                        .withOverrides(List.of("caught-up"))
+                        .withReason("TEXT"),
+                followUp(refusal, "restart", "--between", "upgrade"));
+    }
+
+    @Test
+    void aSuccessfulDryRunOfARebuildPrintsTheRealCommand() throws Exception {
+        GateView confirmed = new GateView("confirmed", true, true, "", null, false, new RetryOption("--confirm", "1f"));
+
+        assertEquals(
+                OperationRequest.of(OperationKind.REBUILD).withBackup("b.db").withCluster("1f"),
+                followUp(ended(OperationState.SUCCEEDED, confirmed), "rebuild", "--dry-run", "--backup", "b.db"));
+    }
+
+    @Test
+    void printsNoCommandThatWouldBeRefusedAgain() throws Exception {
+        agent(ended(
+                OperationState.REFUSED,
+                failed("no-quorum", null),
+                failed("newest-data", RetryOption.override("newest-data"))));
+
+        assertFalse(ctl("rebuild", "--confirm", "1f").out().contains("--override"));
+    }
+}
