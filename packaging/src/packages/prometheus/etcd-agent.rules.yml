@@ -22,7 +22,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The health report of {{ $labels.instance }} is out of date"
-          description: "The agent's last check of unit, member or member list is too old: do not trust other alerts about that node."
+          description: "The agent's last check of unit and members is too old: do not trust other alerts about that node."
           command: "etcd-agentctl health; journalctl -u etcd-agent -n 50"
 
       - alert: EtcdAgentMeasuresStale
@@ -112,7 +112,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} and its peers serve two etcd clusters"
-          description: "The cluster was rebuilt twice, or its old quorum came back. Writes to the one that goes will be lost."
+          description: "A member was restored on its own, the cluster was rebuilt twice, or its old quorum came back. Writes to the one that goes will be lost."
           command: "etcd-agentctl health"
 
       - alert: EtcdMemberRaftLag

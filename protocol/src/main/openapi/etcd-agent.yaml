@@ -879,8 +879,9 @@ components:
 
     HealthReport:
       type: object
-      required: [cluster, members, node, checks]
+      required: [verdict, cluster, members, node, checks]
       properties:
+        verdict: { $ref: "#/components/schemas/Verdict", description: The worse of the verdicts on the cluster and on this node. }
         cluster: { $ref: "#/components/schemas/ClusterHealth" }
         members:
           type: array
@@ -896,7 +897,7 @@ components:
           type: array
           description: |
             The details: checks in addition to the verdicts, without those that are turned off in the agent's settings.
-            They do not affect gates. If disk-free, quota-use or certificate-expiry is critical, the node is degraded.
+            They do not affect gates. If one is critical, the node is degraded.
           items: { $ref: "#/components/schemas/CheckView" }
 
     CheckState:
@@ -950,7 +951,7 @@ components:
         unit: { $ref: "#/components/schemas/UnitView" }
         checkedAt: { type: string, format: date-time, description: When the report was made. }
         ageMillis: { type: integer, format: int64, description: "Age of the report in milliseconds, when the answer was sent." }
-        stale: { type: boolean, description: "Whether the report, or the member list in it, is too old." }
+        stale: { type: boolean, description: "Whether the agent's last check is too old, so that the verdicts cannot be trusted." }
         agentVersion: { type: string }
         foreign: { $ref: "#/components/schemas/ForeignChange" }
 

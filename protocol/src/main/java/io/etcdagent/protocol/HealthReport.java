@@ -8,18 +8,39 @@ import org.jspecify.annotations.Nullable;
 /**
  * The answer to {@code GET /v1/health}.
  *
+ * @param verdict the worse of the verdicts on the cluster and on this node
  * @param disruption the member that is down on purpose, or may be, as last read from etcd; absent if there is none
  * @param rollout the rollout that is running or paused, as last read from etcd
  * @param checks the detailed checks, without those that are turned off
  */
 @Json
 public record HealthReport(
+        Verdict verdict,
         ClusterHealth cluster,
         List<MemberHealth> members,
         NodeHealth node,
         @Nullable DisruptionView disruption,
         @Nullable RolloutView rollout,
         List<CheckView> checks) {
+
+    /** Derives the overall verdict. */
+    public HealthReport(
+            ClusterHealth cluster,
+            List<MemberHealth> members,
+            NodeHealth node,
+            @Nullable DisruptionView disruption,
+            @Nullable RolloutView rollout,
+            List<CheckView> checks) {
+        this(cluster.verdict().worse(node.verdict()), cluster, members, node, disruption, rollout, checks);
+    }
+
+    /**
+     * Whether the worst finding is this node's first reason, rather than the cluster's. A stale report proves nothing
+     * about the cluster.
+     */
+    public static boolean isNodeWorse(ClusterHealth cluster, NodeHealth node) {
+        return node.stale() || cluster.verdict().worse(node.verdict()) != cluster.verdict();
+    }
 
     /** A report without detailed checks. */
     public HealthReport(
@@ -35,7 +56,7 @@ public record HealthReport(
      * The cluster as this node's agent saw it last.
      *
      * @param id the cluster's id; absent until a member has reported it
-     * @param reasons why the verdict is not healthy, one sentence each; empty if it is healthy
+     * @param reasons why the verdict is not healthy, the worst first; empty if it is healthy
      */
     @Json
     public record ClusterHealth(@Nullable String id, Verdict verdict, List<String> reasons) {}
@@ -94,7 +115,7 @@ public record HealthReport(
      * @param memberId the local member's id; absent until it has answered once
      * @param checkedAt when the report was made
      * @param ageMillis the age of the report when the answer was given, by a monotonic clock
-     * @param stale whether the report, or the member list in it, is too old
+     * @param stale whether the agent's last check is too old, so that the verdicts cannot be trusted
      * @param foreign the newest change of etcd's unit that this agent did not make; absent if none is known
      */
     @Json
@@ -152,7 +173,7 @@ public record HealthReport(
     }
 
     /**
-     * A detailed check, of something that operators of etcd usually watch. It does not affect gates.
+     * A detailed check, of something that operators of etcd usually watch. It does not affect gates. A critical one degrades the node.
      *
      * @param id stable, for programs
      * @param found what was found, in a sentence

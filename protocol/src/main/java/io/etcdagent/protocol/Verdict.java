@@ -8,6 +8,10 @@ public enum Verdict implements Word {
     /** It works, but something is wrong; the reasons say what. */
     DEGRADED,
 
-    /** It does not work. For a cluster: there is no quorum. */
-    UNAVAILABLE
+    /** It does not work. For a cluster: there is no quorum, or no voter accepts connections. */
+    UNAVAILABLE;
+
+    public Verdict worse(Verdict other) {
+        return compareTo(other) >= 0 ? this : other;
+    }
 }

@@ -27,8 +27,10 @@ import io.etcdagent.protocol.Verdict;
 import io.etcdagent.protocol.client.AgentException;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Locale;
+import java.util.Set;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
@@ -44,7 +46,7 @@ final class HealthCommands {
             name = "health",
             description = {
                 "Show the health of the cluster and this node",
-                "Works without quorum. The exit status is 0 if all is healthy, 5 if not, and 4 without quorum; a"
+                "Works without quorum. The first line names the worst finding. The exit status is 0 if all is healthy, 5 if not, and 4 without quorum; a"
                         + " warning does not change it. -o classic prints the format of etcdctl cluster-health. To"
                         + " change the thresholds for warnings, see ETCD_AGENT_WARN_* in etcd-agent(8)."
             },
@@ -57,20 +59,16 @@ final class HealthCommands {
         @Override
         public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandFailure {
             HealthReport report = ctl.agent().freshHealth();
-            Verdict cluster = report.cluster().verdict();
             if (ctl.format == EtcdAgentCtl.Format.CLASSIC) {
                 ctl.terminal().print(classic(report));
-                return report.members().isEmpty() ? ExitCode.UNAVAILABLE : ExitCode.of(cluster);
+            } else {
+                ctl.print(report, this::lines);
             }
-            ctl.print(report, this::lines);
-            boolean onlyNodeSick = cluster == Verdict.HEALTHY && report.node().verdict() != Verdict.HEALTHY;
-            return onlyNodeSick ? ExitCode.DEGRADED : ExitCode.of(cluster);
+            return ExitCode.of(serviceVerdict(report));
         }
 
         private List<String> lines(HealthReport report) {
-            List<String> lines = new ArrayList<>(age(report.node()));
-            lines.addAll(cluster(report.cluster()));
-            lines.addAll(node(report.node()));
+            List<String> lines = verdicts(report.cluster(), report.node());
             lines.addAll(onPurpose(report.disruption(), report.rollout()));
             lines.add("");
             lines.addAll(members(report.members()));
@@ -120,8 +118,7 @@ final class HealthCommands {
         }
 
         private static List<String> lines(NodeView view) {
-            List<String> lines = new ArrayList<>(node(view.node()));
-            lines.addAll(cluster(view.cluster()));
+            List<String> lines = verdicts(view.cluster(), view.node());
             lines.add("agent " + view.node().agentVersion());
             OperationView operation = view.operation();
             if (operation != null) {
@@ -161,35 +158,47 @@ final class HealthCommands {
         }
     }
 
-    private static List<String> cluster(ClusterHealth cluster) {
-        return verdict("cluster" + said(" ", cluster.id()), cluster.verdict(), cluster.reasons());
+    /** The overall verdict, except that only the cluster can be unavailable: scripts take that to mean no quorum. */
+    private static Verdict serviceVerdict(HealthReport report) {
+        return report.verdict() == Verdict.HEALTHY
+                ? Verdict.HEALTHY
+                : report.cluster().verdict().worse(Verdict.DEGRADED);
     }
 
-    private static List<String> node(NodeHealth node) {
+    /** The verdicts on the cluster and on this node, the worse one first. A reason that both have is printed once. */
+    private static List<String> verdicts(ClusterHealth cluster, NodeHealth node) {
+        Set<String> printed = new HashSet<>();
+        List<String> lines = new ArrayList<>();
+        if (HealthReport.isNodeWorse(cluster, node)) {
+            lines.addAll(node(node, printed));
+            lines.addAll(cluster(cluster, printed));
+        } else {
+            lines.addAll(cluster(cluster, printed));
+            lines.addAll(node(node, printed));
+        }
+        return lines;
+    }
+
+    private static List<String> cluster(ClusterHealth cluster, Set<String> printed) {
+        return verdict("cluster" + said(" ", cluster.id()), cluster.verdict(), cluster.reasons(), printed);
+    }
+
+    private static List<String> node(NodeHealth node, Set<String> printed) {
         String id = node.memberId();
         String who = "member " + member(node.memberName(), id == null ? "unknown ID" : id) + " on " + node.host();
-        List<String> lines = verdict(who, node.verdict(), node.reasons());
+        List<String> lines = verdict(who, node.verdict(), node.reasons(), printed);
         lines.add(unit(node.unit()));
         ForeignChange foreign = node.foreign();
         if (foreign != null) {
             lines.add(Colour.WARN.of("note:") + ' ' + foreign.message() + " (seen " + foreign.at() + ')');
         }
-        if (node.verdict() != Verdict.HEALTHY) {
+        if (node.verdict() != Verdict.HEALTHY && !node.stale()) {
             lines.add("next, on " + node.host() + ": etcd-agentctl diagnose");
         }
         return lines;
     }
 
-    /** A warning if the report is too old to be trusted. */
-    private static List<String> age(NodeHealth node) {
-        return node.stale()
-                ? List.of(Colour.WARN.of("this report is " + duration(Duration.ofMillis(node.ageMillis()))
-                        + " old: the agent's checks are stuck; next, on " + node.host()
-                        + ": systemctl restart etcd-agent"))
-                : List.of();
-    }
-
-    private static List<String> verdict(String what, Verdict verdict, List<String> reasons) {
+    private static List<String> verdict(String what, Verdict verdict, List<String> reasons, Set<String> printed) {
         Colour colour = switch (verdict) {
             case HEALTHY -> Colour.GOOD;
             case DEGRADED -> Colour.WARN;
@@ -197,7 +206,15 @@ final class HealthCommands {
         };
         List<String> lines = new ArrayList<>();
         lines.add(what + " is " + colour.of(verdict.word()));
-        reasons.forEach(reason -> lines.add("  " + reason));
+        for (String reason : reasons) {
+            if (printed.isEmpty()) {
+                // The worst finding belongs in the first line.
+                lines.set(0, lines.get(0) + ": " + reason);
+            } else if (!printed.contains(reason)) {
+                lines.add("  " + reason);
+            }
+            printed.add(reason);
+        }
         return lines;
     }
 
@@ -355,7 +372,7 @@ final class HealthCommands {
                 }
             }
         }
-        lines.add("cluster is " + report.cluster().verdict().word());
+        lines.add("cluster is " + serviceVerdict(report).word());
         return lines;
     }
 }

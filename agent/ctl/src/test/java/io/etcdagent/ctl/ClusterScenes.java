@@ -158,6 +158,7 @@ final class ClusterScenes {
                         scene("health", checks),
                         scene("health --detail", checks),
                         scene("health", json(new HealthReport(WELL, List.of(), down, null, null))),
+                        scene("health -o classic", json(new HealthReport(WELL, List.of(LEADER), down, null, null))),
                         // Exactly the output of etcdctl, without anything that only agents know.
                         scene("health -o classic", members),
                         scene("health -o classic", nobody),

@@ -16,6 +16,7 @@ import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.HealthMonitor;
 import io.etcdagent.daemon.cluster.HealthReporter;
 import io.etcdagent.daemon.cluster.MemberCache;
+import io.etcdagent.daemon.cluster.NewConnectionProbe;
 import io.etcdagent.daemon.cluster.NodeIdentity;
 import io.etcdagent.daemon.cluster.OtherClusters;
 import io.etcdagent.daemon.cluster.RollbackDetector;
@@ -109,6 +110,7 @@ final class Agent implements AutoCloseable {
     private final UnitHistory unitHistory;
     private final HealthMonitor health;
     private final OtherClusters otherClusters;
+    private final NewConnectionProbe newConnections;
     private final NodeMonitor nodeMonitor;
     private final SharedState shared;
     private final AgentRegistry registry;
@@ -186,6 +188,12 @@ final class Agent implements AutoCloseable {
                     health.freshOrBlind();
                 },
                 health::freshOrBlind,
+                time);
+        newConnections = new NewConnectionProbe(
+                etcd.connections(),
+                tls,
+                config.member().flatMap(LocalMember::peerClientFiles).map(files -> new CurrentTls(files, nanoClock)),
+                threads.askers,
                 time);
         nodeMonitor = new NodeMonitor(
                 NodeMonitor.Sources.of(
@@ -458,7 +466,7 @@ final class Agent implements AutoCloseable {
         if (config.unit().child().isPresent() && operations.mayStartEtcd()) {
             startOwnChild();
         }
-        health.start();
+        health.start((view, onDemand) -> otherClusters.annotate(view), newConnections);
         otherClusters.start();
         nodeMonitor.start();
         shared.start();

@@ -65,7 +65,7 @@ class SupervisedAgentTest {
                 () -> supervisor.lines(),
                 lines -> lines.stream()
                         .anyMatch(line -> line.startsWith("STATUS=")
-                                && line.contains("NO QUORUM: ")
+                                && line.contains("UNAVAILABLE: ")
                                 && line.endsWith("; etcd.service active")));
 
         holdState = true;

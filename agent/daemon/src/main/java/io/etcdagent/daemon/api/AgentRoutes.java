@@ -175,14 +175,7 @@ public final class AgentRoutes {
         HealthReport report = request.flag("fresh")
                 ? agent.health().freshHealth()
                 : agent.health().health();
-        return document(verdict(report) == Verdict.UNAVAILABLE ? 503 : 200, report);
-    }
-
-    /** The worse verdict of node and cluster, because a probe of this node has to notice both. */
-    private static Verdict verdict(HealthReport report) {
-        Verdict node = report.node().verdict();
-        Verdict cluster = report.cluster().verdict();
-        return node.compareTo(cluster) > 0 ? node : cluster;
+        return document(report.verdict() == Verdict.UNAVAILABLE ? 503 : 200, report);
     }
 
     /** Whether this node is ready. A stale report proves nothing, whatever it says. */
@@ -193,7 +186,7 @@ public final class AgentRoutes {
             throw ProblemType.NOT_READY.refusal("Member " + node.memberName() + ": the health report is stale; it was"
                     + " made at " + node.checkedAt() + ", " + node.ageMillis() + " ms ago.");
         }
-        if (verdict(report) == Verdict.UNAVAILABLE) {
+        if (report.verdict() == Verdict.UNAVAILABLE) {
             String reasons = Stream.concat(node.reasons().stream(), report.cluster().reasons().stream())
                     .distinct()
                     .collect(Collectors.joining("; "));

@@ -93,9 +93,7 @@ public final class HealthApi implements AgentApi.Health {
 
     @Override
     public HealthReport health() {
-        List<CheckView> checks = Stream.of(
-                        nodeMonitor.checks().stream(), backups.check().stream(), clusters.check().stream())
-                .flatMap(found -> found)
+        List<CheckView> checks = Stream.concat(nodeMonitor.checks().stream(), backups.check().stream())
                 .toList();
         CachedDisruption latest = shared.disruption();
         HealthReport seen = monitor.report(new OtherReasons(
@@ -110,7 +108,8 @@ public final class HealthApi implements AgentApi.Health {
                         ? LockApi.view(present.standing())
                         : null,
                 rollouts.active().orElse(null),
-                checks);
+                // The verdicts have their own reasons for other clusters.
+                Stream.concat(checks.stream(), clusters.check().stream()).toList());
     }
 
     @Override

@@ -7,6 +7,7 @@ import static java.util.Comparator.comparingLong;
 import io.etcdagent.daemon.checks.EtcdMetrics.Histogram;
 import io.etcdagent.daemon.checks.NodeMeasurements.DiskSpace;
 import io.etcdagent.daemon.cluster.ClusterView;
+import io.etcdagent.daemon.cluster.TlsAdvice;
 import io.etcdagent.daemon.etcd.CertificateFacts;
 import io.etcdagent.daemon.etcd.CertificateFile;
 import io.etcdagent.daemon.etcd.Member;
@@ -22,7 +23,6 @@ import java.util.Locale;
 import java.util.Map;
 import java.util.Optional;
 import java.util.OptionalLong;
-import java.util.Set;
 import java.util.function.Function;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
@@ -44,13 +44,6 @@ public record HealthChecks(
 
     /** The node is measured every minute. An older measurement says nothing about the present. */
     private static final Duration STALE_AFTER = Duration.ofMinutes(3);
-
-    /**
-     * The checks that, when critical, mean that this node's etcd will stop serving within hours. The others only mean
-     * that it is slow, or that something is wrong that the verdicts already show.
-     */
-    private static final Set<String> FATAL =
-            Set.of(Check.DISK_FREE.id(), Check.QUOTA_USE.id(), Check.CERTIFICATE_EXPIRY.id());
 
     /** Two segments of etcd's log, which it creates in advance. With less space, etcd cannot go on for long. */
     private static final long LAST_SEGMENTS = 128L << 20;
@@ -93,10 +86,10 @@ public record HealthChecks(
                 .toList();
     }
 
-    /** Why etcd on this node will soon stop serving, and what to do, each in a sentence; empty if it will not. */
+    /** What each critical check found, and what to do. */
     public static List<String> imminentFailures(List<CheckView> checks) {
         return checks.stream()
-                .filter(check -> check.state() == CheckState.CRITICAL && FATAL.contains(check.id()))
+                .filter(check -> check.state() == CheckState.CRITICAL)
                 .map(check -> check.found() + " " + check.remedy() + ".")
                 .toList();
     }
@@ -324,9 +317,8 @@ public record HealthChecks(
                         .anyMatch(file ->
                                 file.usableUntil().filter(lastDay::isAfter).isPresent()),
                 soon.isEmpty() ? "Next of " + number + " certificates: " + next + "." : String.join("; ", soon) + ".",
-                "Renew it in place: etcd and the agent reload it without a restart. To change the CA, first add the"
-                        + " new one to the CA file on all nodes; remove the old one when none of its certificates is"
-                        + " in use any more");
+                "Renew it in place: etcd and the agent reload certificates and keys without a restart. "
+                        + TlsAdvice.ROTATE_CA);
     }
 
     private CheckView openFiles() throws Unknown {

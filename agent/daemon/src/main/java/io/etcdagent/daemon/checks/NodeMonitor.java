@@ -8,6 +8,7 @@ import io.etcdagent.daemon.etcd.EtcdHttp;
 import io.etcdagent.daemon.etcd.TlsFiles;
 import io.etcdagent.daemon.time.Loop;
 import io.etcdagent.daemon.time.Time;
+import io.etcdagent.protocol.HealthReport.CheckState;
 import io.etcdagent.protocol.HealthReport.CheckView;
 import java.io.IOException;
 import java.net.URI;
@@ -138,11 +139,12 @@ public final class NodeMonitor implements AutoCloseable {
         return new HealthChecks(thresholds, cluster.get(), latest, age(), time.now()).views();
     }
 
-    /** The second measurement follows soon after the first, which does not know the unit's process yet. */
+    /** The second measurement follows soon after the first, which does not know the unit's process yet. So does the next one after a critical result, which degrades the node until it is refuted. */
     private Duration measureAgain() {
         boolean first = latest.isEmpty();
         measure();
-        return first ? interval.dividedBy(10) : interval;
+        boolean critical = checks().stream().anyMatch(check -> check.state() == CheckState.CRITICAL);
+        return first || critical ? interval.dividedBy(10) : interval;
     }
 
     /** Measures once. Not thread-safe. */

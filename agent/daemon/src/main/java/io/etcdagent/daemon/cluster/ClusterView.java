@@ -32,6 +32,9 @@ import java.util.stream.Stream;
  * @param atNanos when the members were asked, by {@link System#nanoTime}
  * @param foreign set if a member of another cluster answers at the local endpoint; this view has none of its answers
  * @param loss the known losses of data
+ * @param otherClusters the other clusters that serve clients where this one has, or had, its members
+ * @param peerTlsFailures the other members with which this node's member, with its files as they are on disk, could
+ *     not make a new peer connection
  */
 public record ClusterView(
         Optional<MemberList> members,
@@ -42,7 +45,35 @@ public record ClusterView(
         Optional<String> alarmsFailure,
         long atNanos,
         Optional<ForeignCluster> foreign,
-        DataLoss loss) {
+        DataLoss loss,
+        List<OtherCluster> otherClusters,
+        Map<Member, TlsFailure> peerTlsFailures) {
+
+    /** A view with nothing but the members' responses and the known losses. */
+    public ClusterView(
+            Optional<MemberList> members,
+            Duration listAge,
+            Optional<MemberId> local,
+            List<MemberObservation> observations,
+            List<Alarm> alarms,
+            Optional<String> alarmsFailure,
+            long atNanos,
+            Optional<ForeignCluster> foreign,
+            DataLoss loss) {
+        this(members, listAge, local, observations, alarms, alarmsFailure, atNanos, foreign, loss, List.of(), Map.of());
+    }
+
+    /**
+     * Another cluster with a quorum. It has the same ID as this one if it was forked with {@code --force-new-cluster}.
+     *
+     * @param endpoint where it serves clients
+     */
+    public record OtherCluster(URI endpoint, MemberList members) {
+
+        public String describe() {
+            return "cluster " + members.clusterId().hex() + " at " + endpoint;
+        }
+    }
 
     /**
      * Losses of data that had certainly reached the disks. They are known from earlier checks and from etcd's own log,
@@ -131,9 +162,8 @@ public record ClusterView(
 
         /** What to do, both after an accident and if the cluster was recreated on purpose. */
         public String remedy() {
-            return "If that is a mistake, restore etcd's own data directory, or correct the agent's endpoint"
-                    + " (etcd-agent --check-config). If the cluster was recreated on purpose: mv " + recordedIn + " "
-                    + recordedIn + ".cluster-" + recorded.hex() + " && systemctl restart etcd-agent";
+            return "If the whole cluster was restored or recreated: " + RollbackDetector.ACCEPT + ". If only this host"
+                    + " was: " + OtherClusters.REJOIN + ". If the agent's endpoint is wrong: etcd-agent --check-config";
         }
 
         /** Why the recorded member does not answer, in words that follow "does not answer:". */
@@ -190,6 +220,63 @@ public record ClusterView(
 
     ClusterView with(List<MemberObservation> newer, long at, DataLoss lossNow) {
         return new ClusterView(members, listAge, local, newer, alarms, alarmsFailure, at, foreign, lossNow);
+    }
+
+    public ClusterView withOtherClusters(List<OtherCluster> others) {
+        return new ClusterView(
+                members,
+                listAge,
+                local,
+                observations,
+                alarms,
+                alarmsFailure,
+                atNanos,
+                foreign,
+                loss,
+                others,
+                peerTlsFailures);
+    }
+
+    /** The same view after new connections were tried. */
+    public ClusterView withNewConnections(List<MemberObservation> newer, Map<Member, TlsFailure> peerFailures) {
+        return new ClusterView(
+                members,
+                listAge,
+                local,
+                newer,
+                alarms,
+                alarmsFailure,
+                atNanos,
+                foreign,
+                loss,
+                otherClusters,
+                peerFailures);
+    }
+
+    /** Whether at least two clusters accept writes. */
+    public boolean isSplit() {
+        long others =
+                otherClusters.stream().map(OtherCluster::members).distinct().count();
+        return others + (servingVoters().isEmpty() ? 0 : 1) > 1;
+    }
+
+    /** The members whose client port fails the TLS handshake, in the order of the member list. */
+    public Map<Member, TlsFailure> clientTlsFailures() {
+        Map<Member, TlsFailure> failures = new LinkedHashMap<>();
+        for (MemberObservation observation : observations) {
+            observation.tlsFailure().ifPresent(failure -> failures.put(observation.member(), failure));
+        }
+        return failures;
+    }
+
+    /**
+     * Whether failed TLS handshakes hide enough voters for a quorum. Their established connections may well keep one.
+     */
+    public boolean isQuorumHiddenByTls() {
+        long hidden = clientTlsFailures().keySet().stream()
+                .filter(member -> !member.learner())
+                .count();
+        return members.filter(list -> hidden >= list.quorum()).isPresent();
     }
 
     /** Whether nothing is wrong with this cluster. */

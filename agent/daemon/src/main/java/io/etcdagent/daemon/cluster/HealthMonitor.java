@@ -51,6 +51,14 @@ public final class HealthMonitor implements AutoCloseable {
         }
     }
 
+    /** Adds to a check what the members' own responses do not show. Called only on the monitor's thread. */
+    @FunctionalInterface
+    public interface FollowUp {
+
+        /** @param onDemand whether a caller waits for this check */
+        ClusterView apply(ClusterView cluster, boolean onDemand) throws InterruptedException;
+    }
+
     /** What a check is for. If several purposes apply, the last one counts. */
     private enum Purpose {
         /** No caller asked for the check. */
@@ -93,6 +101,7 @@ public final class HealthMonitor implements AutoCloseable {
     private boolean closed;
     private final List<Caller> waiting = new ArrayList<>();
 
+    private volatile List<FollowUp> followUps = List.of();
     private volatile HealthObservation latest;
     private volatile HealthObservation latestFull;
 
@@ -125,7 +134,9 @@ public final class HealthMonitor implements AutoCloseable {
         this.latestFull = latest;
     }
 
-    public void start() {
+    /** @param steps applied to each check, in this order */
+    public void start(FollowUp... steps) {
+        followUps = List.of(steps);
         loop.start();
     }
 
@@ -290,6 +301,9 @@ public final class HealthMonitor implements AutoCloseable {
         boolean asksUnit = decides || unitAnswer.filter(UnitAnswer::stillHolds).isEmpty();
         UnitAnswer answer = asksUnit ? askUnit() : unitAnswer.orElseThrow();
         ClusterView seen = decides ? probe.observe() : full ? probe.glance() : probe.routine();
+        for (FollowUp followUp : followUps) {
+            seen = followUp.apply(seen, purpose != Purpose.ROUTINE);
+        }
         HealthObservation check = check(answer, seen);
         if (full) {
             latestFull = check;

@@ -20,6 +20,7 @@ import java.net.URI;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -30,7 +31,7 @@ import java.util.stream.Stream;
 
 /**
  * Decides the verdicts on the cluster, its members and this node, with the reasons for each verdict that is not
- * healthy. It makes no requests. No other class decides or changes a verdict: what other classes know in addition comes
+ * healthy, the worst first. It makes no requests. No other class decides or changes a verdict: what other classes know in addition comes
  * in as {@link OtherReasons}.
  */
 public final class HealthReporter {
@@ -104,17 +105,19 @@ public final class HealthReporter {
                     Verdict.UNAVAILABLE,
                     Stream.concat(Stream.of(missing), others.cluster().stream()).toList());
         }
-        List<String> reasons = new ArrayList<>();
+        List<String> reasons = new ArrayList<>(clusterWideFindings(seen));
         boolean available = !seen.servingVoters().isEmpty();
-        if (!available) {
+        if (!available && !seen.listStale() && seen.answers().isEmpty()) {
+            reasons.add("The cluster has a quorum, but no voter accepts new connections.");
+        } else if (!available && !seen.isQuorumHiddenByTls()) {
             reasons.add("None of the " + list.voters().size()
                     + " voters serves linearizable reads: there is no quorum of "
                     + list.quorum() + ", or this node cannot reach it.");
         }
-        seen.loss().cluster().ifPresent(reasons::add);
-        for (Member member : list.members()) {
-            seen.illness(member).ifPresent(why -> reasons.add(member.label() + " " + why + "."));
-        }
+        list.members().stream()
+                .sorted(Comparator.comparing(member -> !seen.rolledBack().containsKey(member.id())))
+                .forEach(member ->
+                        seen.illnessOfItsOwn(member).ifPresent(why -> reasons.add(member.label() + " " + why + ".")));
         Map<Member, MemberStatus> answers = seen.answers();
         leaders(seen, answers, reasons);
         alarms(seen, answers, reasons);
@@ -137,6 +140,22 @@ public final class HealthReporter {
         others.cluster().ifPresent(reasons::add);
         Verdict works = reasons.isEmpty() ? Verdict.HEALTHY : Verdict.DEGRADED;
         return new ClusterHealth(list.clusterId().hex(), available ? works : Verdict.UNAVAILABLE, List.copyOf(reasons));
+    }
+
+    /**
+     * The findings that outrank all others, the worst first. They count against the cluster and against this node, so
+     * they are the headline whichever of the two has the worse verdict.
+     */
+    private List<String> clusterWideFindings(ClusterView cluster) {
+        List<String> reasons = new ArrayList<>();
+        OtherClusters.conflict(cluster)
+                .ifPresent(conflict -> reasons.addAll(List.of(conflict.cause(), "Next: " + conflict.remedy())));
+        cluster.loss().cluster().ifPresent(reasons::add);
+        TlsAdvice.forClients(cluster)
+                .or(() -> TlsAdvice.forPeers(cluster))
+                .ifPresent(
+                        advice -> reasons.addAll(List.of(advice.cause(), "Next: " + advice.remedy(node.unitName()))));
+        return reasons;
     }
 
     private static void leaders(ClusterView seen, Map<Member, MemberStatus> answers, List<String> reasons) {
@@ -219,14 +238,16 @@ public final class HealthReporter {
     private NodeHealth node(HealthObservation check, Duration age, OtherReasons others) {
         ClusterView seen = check.cluster();
         List<String> reasons = new ArrayList<>();
+        if (isStale(age)) {
+            reasons.add(
+                    "The last check is " + age.toSeconds() + " s old, so this report cannot be trusted. See: journalctl"
+                            + " -u etcd-agent -n 50; then: systemctl restart etcd-agent");
+        }
+        reasons.addAll(clusterWideFindings(seen));
         unitTrouble(check).ifPresent(reasons::add);
         Optional<String> illness = localIllness(seen);
         illness.ifPresent(reasons::add);
-        seen.loss().cluster().ifPresent(reasons::add);
         reasons.addAll(others.node());
-        if (isStale(age)) {
-            reasons.add("The last check is " + age.toSeconds() + " s old; see: journalctl -u etcd-agent -n 50");
-        }
         if (seen.listStale()) {
             reasons.add("The member list is " + seen.listAge().toSeconds() + " s old.");
         }
@@ -240,7 +261,7 @@ public final class HealthReporter {
                 unit(check.unit()),
                 check.at().toString(),
                 age.toMillis(),
-                isStale(age) || seen.listStale(),
+                isStale(age),
                 node.agentVersion(),
                 check.foreign().orElse(null));
     }
@@ -263,7 +284,7 @@ public final class HealthReporter {
     private static Optional<String> localIllness(ClusterView seen) {
         if (seen.foreign().isPresent()) {
             ForeignCluster foreign = seen.foreign().get();
-            return Optional.of(foreign.describe() + " " + foreign.remedy());
+            return Optional.of(foreign.describe() + (seen.otherClusters().isEmpty() ? " " + foreign.remedy() : ""));
         }
         MemberId local = seen.local().orElse(null);
         if (local == null) {

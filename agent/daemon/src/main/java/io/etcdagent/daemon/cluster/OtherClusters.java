@@ -1,23 +1,28 @@
 package io.etcdagent.daemon.cluster;
 
 import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
+import io.etcdagent.daemon.cluster.ClusterView.OtherCluster;
 import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.etcd.EtcdConnection;
 import io.etcdagent.daemon.etcd.EtcdConnections;
 import io.etcdagent.daemon.etcd.EtcdException;
+import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberList;
+import io.etcdagent.daemon.time.Deadline;
 import io.etcdagent.daemon.time.Loop;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.protocol.HealthReport.CheckState;
 import io.etcdagent.protocol.HealthReport.CheckView;
 import java.net.URI;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 import java.util.TreeMap;
+import java.util.TreeSet;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Consumer;
 import java.util.function.Supplier;
@@ -27,8 +32,10 @@ import org.slf4j.LoggerFactory;
 
 /**
  * Looks for other clusters that are served where this node's cluster has its members. After a rebuild there is one
- * until all nodes have joined it. Two clusters that clients write to exist if the old quorum was not gone after all, or
- * if two people rebuilt the cluster at the same time.
+ * until all nodes have joined it. Two clusters that clients write to exist if the old quorum was not gone after all, if two people rebuilt the cluster at the same time, or if one member was restored or forked on its own.
+ *
+ * <p>Addresses that may not respond are searched on a thread of their own. Each health check then verifies what was
+ * found there, and what answered in place of a member.
  */
 public final class OtherClusters implements AutoCloseable {
 
@@ -39,20 +46,16 @@ public final class OtherClusters implements AutoCloseable {
     public static final String JOIN = "systemctl stop etcd; etcd-agentctl recover --override data-unusable --reason"
             + " 'the cluster was rebuilt'";
 
+    /** What a node runs whose etcd serves a cluster that is to be given up. Its data is moved aside. */
+    public static final String REJOIN =
+            "systemctl stop etcd; etcd-agentctl recover --override data-unusable --reason" + " 'two clusters'";
+
     private static final Logger log = LoggerFactory.getLogger(OtherClusters.class);
     private static final Duration CALL = Duration.ofSeconds(2);
-    private static final Duration LOOK_EVERY = Duration.ofMinutes(1);
+    private static final Duration SEARCH_INTERVAL = Duration.ofSeconds(5);
 
-    /** Without a quorum, somebody may rebuild the cluster elsewhere at any moment. */
-    private static final Duration LOOK_WITHOUT_QUORUM = Duration.ofSeconds(5);
-
-    /**
-     * The result of the last search.
-     *
-     * @param others the other clusters, by the URL where each is served
-     * @param quorum whether this node's own cluster had a quorum
-     */
-    private record Look(Map<URI, MemberList> others, boolean quorum) {}
+    /** How long an address is left alone after it turned out to be another name for a member of this cluster. */
+    private static final Duration ALIAS_MAX_AGE = Duration.ofMinutes(1);
 
     private final EtcdConnections connections;
     private final Set<URI> peers = ConcurrentHashMap.newKeySet();
@@ -60,7 +63,15 @@ public final class OtherClusters implements AutoCloseable {
     private final Consumer<MemberList> move;
     private final Supplier<HealthObservation> freshLook;
     private final Loop loop;
-    private volatile Look latest = new Look(Map.of(), true);
+    private final Time time;
+
+    /** The endpoints of all members that this process has known. A fork drops them from its member list. */
+    private final Set<URI> formerMembers = ConcurrentHashMap.newKeySet();
+
+    private final Map<URI, Deadline> aliases = new ConcurrentHashMap<>();
+
+    /** Where the last search found other clusters. */
+    private volatile Set<URI> suspects = Set.of();
 
     /**
      * Does not connect to any member yet.
@@ -82,6 +93,7 @@ public final class OtherClusters implements AutoCloseable {
         this.cluster = cluster;
         this.move = move;
         this.freshLook = freshLook;
+        this.time = time;
         this.loop = new Loop("other-clusters", this::lookAgain, time);
     }
 
@@ -91,47 +103,162 @@ public final class OtherClusters implements AutoCloseable {
 
     private Duration lookAgain() {
         look();
-        return latest.quorum() ? LOOK_EVERY : LOOK_WITHOUT_QUORUM;
+        return SEARCH_INTERVAL;
     }
 
     /** Asks every possible member that does not serve this node's cluster. As long as all is well, there is none. */
     public Map<URI, MemberList> look() {
         ClusterView own = cluster.get();
-        if (own.members().isEmpty()) {
-            // This agent does not know its own cluster yet.
-            latest = new Look(Map.of(), false);
-            return Map.of();
-        }
-        ClusterId ownId = own.members().get().clusterId();
         Set<URI> asked = new LinkedHashSet<>(peers);
-        for (MemberObservation seen : own.observations()) {
-            if (own.silence(seen.member()).isEmpty()) {
-                seen.endpoint().ifPresent(asked::remove);
+        asked.addAll(formerMembers);
+        for (MemberObservation observation : own.observations()) {
+            observation.endpoint().ifPresent(formerMembers::add);
+            if (own.silence(observation.member()).isEmpty()) {
+                observation.endpoint().ifPresent(asked::remove);
             } else {
-                seen.endpoint().ifPresent(asked::add);
+                observation.endpoint().ifPresent(asked::add);
             }
         }
         if (own.listStale()) {
             // Once the cluster is rebuilt, its member list no longer contains these members.
-            peers.addAll(asked);
+            own.observations().forEach(observation -> observation.endpoint().ifPresent(peers::add));
+            aliases.clear();
         }
+        aliases.values().removeIf(Deadline::passed);
+        asked.removeAll(aliases.keySet());
         Map<URI, MemberList> others = new TreeMap<>();
-        for (URI url : asked) {
-            try {
-                EtcdConnection peer = connections.to(url);
-                MemberList told = peer.members(CALL);
-                if (!told.clusterId().equals(ownId)) {
-                    // A member without a quorum does not serve a cluster: it is only what is left of one.
-                    peer.linearizableRead(CALL);
-                    others.put(url, told);
-                }
-            } catch (EtcdException silent) {
-                log.debug("no other cluster is served at {}: {}", url, silent.getMessage());
-            }
-        }
-        latest = new Look(others, !own.listStale());
+        search(own, asked).forEach(other -> others.put(other.endpoint(), other.members()));
+        suspects = Set.copyOf(others.keySet());
         return others;
     }
+
+    /** Adds the other clusters that are live now to a check. Makes no call as long as nothing points to one. */
+    public ClusterView annotate(ClusterView own) {
+        Optional<ClusterId> ownId = own.members().map(MemberList::clusterId);
+        Set<URI> asked = new TreeSet<>(suspects);
+        for (MemberObservation observation : own.observations()) {
+            // Members that serve reads, and yet confirm no list, disagree about it.
+            boolean disagrees = own.listStale()
+                    && observation.healthy()
+                    && !observation.member().learner();
+            observation
+                    .endpoint()
+                    .filter(url -> disagrees
+                            || (observation.status().isEmpty()
+                                    && connections
+                                            .to(url)
+                                            .knownClusterId()
+                                            .filter(id -> !ownId.equals(Optional.of(id)))
+                                            .isPresent()))
+                    .ifPresent(asked::add);
+        }
+        return own.withOtherClusters(search(own, asked));
+    }
+
+    private List<OtherCluster> search(ClusterView own, Set<URI> urls) {
+        MemberList ownList = own.members().orElse(null);
+        if (ownList == null) {
+            return List.of();
+        }
+        List<OtherCluster> others = new ArrayList<>();
+        for (URI url : urls) {
+            try {
+                MemberList list = connections.to(url).members(CALL);
+                if (list.equals(ownList)) {
+                    if (!own.listStale() && !isEndpoint(own, url)) {
+                        aliases.put(url, time.after(ALIAS_MAX_AGE));
+                    }
+                    continue;
+                }
+                // A member without a quorum does not serve a cluster: it is only what is left of one.
+                list = confirmedList(url);
+                boolean isOther = list.clusterId().equals(ownList.clusterId())
+                        ? isFork(own, url, list)
+                        : peers.contains(url) || isEndpoint(own, url) || isRebuiltFrom(ownList, list);
+                if (isOther) {
+                    others.add(new OtherCluster(url, list));
+                }
+            } catch (EtcdException e) {
+                log.debug("no other cluster is served at {}: {}", url, e.getMessage());
+            }
+        }
+        return List.copyOf(others);
+    }
+
+    private static boolean isEndpoint(ClusterView own, URI url) {
+        return own.observations().stream()
+                .anyMatch(observation -> observation.endpoint().equals(Optional.of(url)));
+    }
+
+    private MemberList confirmedList(URI url) throws EtcdException {
+        EtcdConnection member = connections.to(url);
+        member.linearizableRead(CALL);
+        return member.members(CALL);
+    }
+
+    /**
+     * Whether a cluster with this cluster's ID is a second one. One cluster cannot have one list before and after it
+     * has another, so a change of the membership between two calls is not mistaken for a fork.
+     */
+    private boolean isFork(ClusterView own, URI url, MemberList list) throws EtcdException {
+        MemberList ownList = own.members().orElseThrow();
+        if (list.equals(ownList)) {
+            return false;
+        }
+        if (own.servingVoters().isEmpty()) {
+            // At a member's endpoint, this is the cluster itself, which has regained its quorum since the check.
+            return !isEndpoint(own, url);
+        }
+        for (Member voter : own.servingVoters()) {
+            URI endpoint =
+                    own.of(voter.id()).flatMap(MemberObservation::endpoint).orElseThrow();
+            if (confirmedList(endpoint).equals(ownList)) {
+                return confirmedList(url).equals(list);
+            }
+        }
+        return false;
+    }
+
+    /** What the other clusters in a view mean, and what to do; empty if there are none. */
+    public static Optional<Conflict> conflict(ClusterView own) {
+        if (own.otherClusters().isEmpty()) {
+            return Optional.empty();
+        }
+        MemberList ownList = own.members().orElseThrow();
+        String others = own.otherClusters().stream().map(OtherCluster::describe).collect(Collectors.joining(", "));
+        if (!own.isSplit()) {
+            return Optional.of(new Conflict(
+                    "This node's cluster has no quorum, but another one is live: " + others + ".",
+                    own.foreign().isPresent()
+                            ? "If the cluster was restored or recreated on purpose: " + RollbackDetector.ACCEPT
+                                    + ". Otherwise start etcd on the other hosts"
+                            : "If the cluster was rebuilt there, let this node join it: " + JOIN));
+        }
+        boolean hasQuorum = !own.servingVoters().isEmpty();
+        String cause = "Two clusters are live and accept writes: " + (hasQuorum ? "this one, and " : "") + others + ".";
+        if (hasQuorum && own.foreign().isPresent()) {
+            return Optional.of(new Conflict(
+                    cause,
+                    "This host is the stray one: the other members still have their quorum. On this host: " + REJOIN));
+        }
+        // A member that was restored by hand has etcd's default name. A rebuilt cluster may well be the one to keep.
+        boolean areStrays = hasQuorum
+                && own.otherClusters().stream()
+                        .allMatch(
+                                other -> isEndpoint(own, other.endpoint()) && !isRebuiltFrom(ownList, other.members()));
+        if (areStrays) {
+            return Optional.of(
+                    new Conflict(cause, "Leave this member running. On the host of the other cluster: " + REJOIN));
+        }
+        return Optional.of(new Conflict(
+                cause,
+                "Decide which cluster stays; writes to the other are lost. Stop etcd on all hosts of the other, then on"
+                        + " one at a time: " + REJOIN + ". If a host has left this cluster permanently, remove it from"
+                        + " ETCD_INITIAL_CLUSTER, then: systemctl restart etcd-agent"));
+    }
+
+    /** Other live clusters in a sentence, and what to do about them. */
+    public record Conflict(String cause, String remedy) {}
 
     /** Describes the clusters, each with the URL where it is served. */
     public static String words(Map<URI, MemberList> others) {
@@ -184,22 +311,17 @@ public final class OtherClusters implements AutoCloseable {
 
     /** The health check that reports other clusters to operators; empty if there are none. */
     public Optional<CheckView> check() {
-        Look now = latest;
-        return now.others().isEmpty()
-                ? Optional.empty()
-                : Optional.of(new CheckView(
+        ClusterView own = cluster.get();
+        return conflict(own)
+                .map(conflict -> new CheckView(
                         "other-cluster",
-                        now.quorum() ? CheckState.CRITICAL : CheckState.WARNING,
-                        "This node's peers serve another cluster: " + words(now.others()) + ".",
-                        (double) now.others().size(),
+                        own.isSplit() ? CheckState.CRITICAL : CheckState.WARNING,
+                        conflict.cause(),
+                        (double) own.otherClusters().size(),
                         null,
                         "count",
                         "Clients that write to two clusters lose what they write to the one that goes.",
-                        now.quorum()
-                                ? "Decide which cluster stays. Stop etcd on all hosts of the other; then, on one after"
-                                        + " the other: " + JOIN + ". If a host belongs to another cluster on purpose,"
-                                        + " remove it from ETCD_INITIAL_CLUSTER"
-                                : "If the cluster was rebuilt there, let this node join it: " + JOIN));
+                        conflict.remedy()));
     }
 
     @Override

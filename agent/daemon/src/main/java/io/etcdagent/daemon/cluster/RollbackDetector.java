@@ -64,6 +64,9 @@ import org.slf4j.LoggerFactory;
  */
 public final class RollbackDetector implements AutoCloseable {
 
+    /** The command with which an operator declares that the cluster was restored on purpose. */
+    public static final String ACCEPT = "etcd-agentctl accept-rollback --reason TEXT";
+
     private static final Logger log = LoggerFactory.getLogger(RollbackDetector.class);
 
     /**

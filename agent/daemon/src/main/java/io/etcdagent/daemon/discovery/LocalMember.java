@@ -3,6 +3,7 @@ package io.etcdagent.daemon.discovery;
 import io.etcdagent.daemon.etcd.CertificateFacts;
 import io.etcdagent.daemon.etcd.CertificateFile;
 import io.etcdagent.daemon.etcd.Member;
+import io.etcdagent.daemon.etcd.TlsFiles;
 import io.etcdagent.daemon.etcd.UrlHost;
 import java.net.URI;
 import java.nio.file.Path;
@@ -233,5 +234,15 @@ public record LocalMember(
                         + "), but " + answering.label()
                         + " answers at its endpoint: the endpoint belongs to another member, or etcd was not restarted"
                         + " after it got this name; see: etcd-agent --check-config");
+    }
+
+    /** The files with which the member connects to its peers; empty unless a CA, a certificate and a key are set. */
+    public Optional<TlsFiles> peerClientFiles() {
+        String prefix = settings.path("peer-client-cert-file").isPresent() ? "peer-client-" : "peer-";
+        Optional<Path> cert = settings.path(prefix + "cert-file").map(SourcedValue::value);
+        Optional<Path> certKey = settings.path(prefix + "key-file").map(SourcedValue::value);
+        return settings.path("peer-trusted-ca-file")
+                .filter(file -> cert.isPresent() && certKey.isPresent())
+                .map(file -> new TlsFiles(file.value(), cert, certKey));
     }
 }

@@ -11,6 +11,8 @@ import io.netty.handler.ssl.SslContext;
 import io.netty.handler.ssl.SslContextBuilder;
 import io.netty.handler.ssl.SslProvider;
 import io.netty.handler.ssl.SupportedCipherSuiteFilter;
+import java.security.cert.CertificateException;
+import java.security.cert.X509Certificate;
 import java.util.Optional;
 import java.util.function.LongSupplier;
 import javax.net.ssl.SSLException;
@@ -58,6 +60,24 @@ public final class CurrentTls {
     long generation() {
         files().look();
         return files().generation();
+    }
+
+    /** Whether the client certificate on disk is valid now, and chains to the CA file on disk. */
+    public boolean trustsOwnCertificate() {
+        if (files.cert().isEmpty()) {
+            return false;
+        }
+        try {
+            X509Certificate[] chain =
+                    AgentPem.of(files.cert().get()).certificates().toArray(X509Certificate[]::new);
+            AgentPem.of(files.ca())
+                    .trustManager()
+                    .checkClientTrusted(chain, chain[0].getPublicKey().getAlgorithm());
+            return true;
+        } catch (TlsFilesException | CertificateException e) {
+            log.debug("{} is not trusted by {}: {}", files.cert().get(), files.ca(), e.getMessage());
+            return false;
+        }
     }
 
     /** Why the current files are not used, with the remedy; empty if they are used. */

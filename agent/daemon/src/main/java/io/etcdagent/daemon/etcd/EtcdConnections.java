@@ -17,6 +17,12 @@ public interface EtcdConnections extends AutoCloseable {
         return PortState.UNKNOWN;
     }
 
+    /**
+     * Checks that the endpoint accepts a new connection. An established one outlives its certificates, a firewall rule
+     * and the member's file descriptors. Implementations without sockets have nothing to check.
+     */
+    default void checkNewConnection(URI endpoint, Duration timeout) throws EtcdException {}
+
     @Override
     void close();
 }

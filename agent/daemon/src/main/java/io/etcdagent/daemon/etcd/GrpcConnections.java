@@ -79,6 +79,22 @@ public final class GrpcConnections implements EtcdConnections {
         return PortState.probe(url, timeout);
     }
 
+    @Override
+    public void checkNewConnection(URI endpoint, Duration timeout) throws EtcdException {
+        EtcdChannel channel = new EtcdChannel(() -> channel(endpoint), () -> 0L);
+        // A login would make etcd hash a password, and a refusal proves the connection just as well.
+        Credentials anonymous = new Credentials(Optional.empty(), Optional.empty(), credentials.prefix());
+        try {
+            new EtcdMember(endpoint, channel, anonymous).status(timeout);
+        } catch (EtcdException e) {
+            if (e.kind() == EtcdException.Kind.UNREACHABLE || e.kind() == EtcdException.Kind.TIMEOUT) {
+                throw e;
+            }
+        } finally {
+            channel.close();
+        }
+    }
+
     private EtcdMember member(URI endpoint) {
         EtcdChannel channel = new EtcdChannel(
                 () -> channel(endpoint), () -> tls.map(CurrentTls::generation).orElse(0L));

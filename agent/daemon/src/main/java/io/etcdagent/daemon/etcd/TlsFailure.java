@@ -22,13 +22,18 @@ public enum TlsFailure {
     SERVER_INVALID,
     /** The member sent an alert: it does not accept the agent's certificate, or its TLS version. */
     CLIENT_REJECTED,
+    /**
+     * The member rejects a certificate that the agent's CA file vouches for. It trusts other CAs than those on disk,
+     * because etcd reads its CA file only at startup.
+     */
+    STALE_CA,
     /** The member does not speak TLS. */
     NOT_TLS;
 
     private static final int MAX_CAUSES = 20;
 
     /** Classifies an exception by its causes; empty if the member sent nothing that made a handshake fail. */
-    static Optional<TlsFailure> of(Throwable e) {
+    public static Optional<TlsFailure> of(Throwable e) {
         List<Throwable> causes = Stream.iterate(e, Objects::nonNull, Throwable::getCause)
                 .limit(MAX_CAUSES)
                 .toList();

@@ -9,6 +9,8 @@ import static io.etcdagent.daemon.gates.OtherMembers.labels;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.ClusterView.ForeignCluster;
 import io.etcdagent.daemon.cluster.HealthObservation;
+import io.etcdagent.daemon.cluster.OtherClusters;
+import io.etcdagent.daemon.cluster.TlsAdvice;
 import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.MemberList;
@@ -165,6 +167,14 @@ public final class StopGates {
      * The member list can be trusted, this member is on it, and all members that answered belong to the same cluster.
      */
     private static Finding clusterReachable(ClusterView cluster) {
+        Optional<Finding> explained = OtherClusters.conflict(cluster)
+                .map(conflict -> closed(conflict.cause(), conflict.remedy()))
+                .or(() -> TlsAdvice.forClients(cluster)
+                        .filter(advice -> cluster.isQuorumHiddenByTls())
+                        .map(advice -> closed(advice.cause(), "For the steps: etcd-agentctl health")));
+        if (explained.isPresent()) {
+            return explained.get();
+        }
         Optional<Finding> untrusted = untrustedList(cluster, LOOK_AT_MEMBERS);
         if (untrusted.isPresent()) {
             return untrusted.get();

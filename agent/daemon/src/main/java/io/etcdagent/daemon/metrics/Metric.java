@@ -23,7 +23,7 @@ public record Metric(String type, String name, List<String> labels, String help)
             gauge etcd_agent_health_age_seconds
                 Age of the last check of unit, member and cluster; all verdicts and member metrics are that old.
             gauge etcd_agent_health_stale
-                1 if that check, or its member list, is too old, so that the verdicts cannot be trusted.
+                1 if that check is too old, so that the verdicts cannot be trusted.
             gauge etcd_agent_cluster_verdict{verdict}
                 1 for this node's verdict on the cluster, 0 for the others; unavailable means that there is no quorum.
             gauge etcd_agent_node_verdict{verdict}

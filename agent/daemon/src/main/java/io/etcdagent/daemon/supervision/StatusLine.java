@@ -52,18 +52,20 @@ public final class StatusLine {
 
     private static String cluster(HealthReport health) {
         long minutes = Duration.ofMillis(health.node().ageMillis()).toMinutes();
-        // The report is also stale if only its member list is old. Then the verdict says more than the age.
         if (health.node().stale() && minutes > 0) {
             return "the last check is " + minutes + " min old";
         }
-        String verdict = switch (health.cluster().verdict()) {
+        String verdict = switch (health.verdict()) {
             case HEALTHY -> "healthy";
             case DEGRADED -> "degraded";
-            case UNAVAILABLE -> "NO QUORUM";
+            case UNAVAILABLE -> "UNAVAILABLE";
         };
-        return health.cluster().reasons().stream()
+        boolean isNodeWorse = HealthReport.isNodeWorse(health.cluster(), health.node());
+        List<String> reasons =
+                isNodeWorse ? health.node().reasons() : health.cluster().reasons();
+        return reasons.stream()
                 .findFirst()
-                .map(reason -> verdict + ": " + cut(reason, LONGEST_REASON))
+                .map(reason -> (isNodeWorse ? "member " : "") + verdict + ": " + cut(reason, LONGEST_REASON))
                 .orElse(verdict);
     }
 

@@ -226,7 +226,7 @@ class HealthChecksTest {
     }
 
     @Test
-    void onlyWhatStopsThisEtcdSoonIsAnImminentFailure() {
+    void everyCriticalCheckIsAnImminentFailure() {
         List<String> full =
                 HealthChecks.imminentFailures(node().disk(200 * MIB, 127 * MIB).checks());
         List<CheckView> busy = node().openFiles(870).checks();
@@ -235,7 +235,7 @@ class HealthChecksTest {
         assertEquals(1, full.size(), full::toString);
         assertTrue(full.get(0).contains("127.0 MiB of 200.0 MiB"), full::toString);
         assertTrue(full.get(0).endsWith("member/."), full::toString);
-        assertEquals(List.of(), HealthChecks.imminentFailures(busy));
+        assertEquals(1, HealthChecks.imminentFailures(busy).size(), "etcd is about to refuse new clients");
         assertEquals(List.of(), HealthChecks.imminentFailures(tight));
     }
 

@@ -118,7 +118,7 @@ class ClusterProbeTest {
             HealthReport report = TestObserver.report(seen);
             assertEquals(ALL, names(seen));
             assertTrue(seen.listStale());
-            assertTrue(report.node().stale());
+            assertFalse(report.node().stale());
             assertEquals(MemberVerdict.UNHEALTHY, verdict(report, cluster.member(0)));
             assertEquals(MemberVerdict.UNREACHABLE, verdict(report, cluster.member(1)));
             assertEquals(MemberVerdict.UNREACHABLE, verdict(report, cluster.member(2)));

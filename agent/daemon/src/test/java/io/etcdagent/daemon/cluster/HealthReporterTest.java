@@ -70,7 +70,7 @@ class HealthReporterTest {
                 new Case(three().rolledBack(1), DEGRADED, UNAVAILABLE, M1 + " has older data than before"),
                 // Nobody knows which member has the last copy of those writes. This node still serves.
                 new Case(lost, DEGRADED, DEGRADED, "The cluster has lost writes."),
-                new Case(lost, DEGRADED, DEGRADED, M3 + " is in a cluster that has lost acknowledged writes."),
+                new Case(lost, DEGRADED, DEGRADED, "The cluster has lost writes."),
                 // One voter that serves reads proves a quorum, whatever this node can reach and its members have
                 // forgotten.
                 degraded(three().silent(2).silent(3), M2 + " does not answer: refused."),
@@ -188,7 +188,8 @@ class HealthReporterTest {
         assertEquals(DEGRADED, old.node().verdict());
 
         HealthObservation withOldList = three().listAge(Duration.ofSeconds(90)).seen();
-        assertTrue(reporter.report(withOldList, FRESH, OtherReasons.NONE).node().stale());
+        assertFalse(
+                reporter.report(withOldList, FRESH, OtherReasons.NONE).node().stale(), "the checks are not stuck");
         assertTrue(reporter.members(withOldList, FRESH).stale());
         assertEquals(91_000, reporter.members(withOldList, FRESH).ageMillis());
     }
@@ -247,13 +248,7 @@ class HealthReporterTest {
         assertEquals(DEGRADED, report.cluster().verdict());
         assertEquals(id(1).hex(), report.node().memberId());
         assertEquals(own, report.cluster().id());
-        assertEquals(
-                List.of("The local endpoint is served by member 8000000000000009 of cluster bad, but this agent belongs"
-                        + " to cluster " + own + ", according to /state/members.json. If that is a mistake, restore"
-                        + " etcd's own data directory, or correct the agent's endpoint (etcd-agent"
-                        + " --check-config). If the cluster was recreated on purpose: mv /state/members.json"
-                        + " /state/members.json.cluster-" + own + " && systemctl restart etcd-agent"),
-                report.node().reasons());
+        assertTrue(report.node().reasons().get(0).contains(RollbackDetector.ACCEPT), report.node()::toString);
     }
 
     @Test

@@ -6,6 +6,7 @@ import static io.etcdagent.daemon.testing.SampleCluster.configured;
 import static io.etcdagent.daemon.testing.SampleCluster.id;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
+import io.etcdagent.daemon.cluster.RollbackDetector;
 import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.gates.StopGates.LockState;
 import io.etcdagent.daemon.gates.StopGates.RecordState;
@@ -233,7 +234,7 @@ class StopGatesTest extends GateTable {
                 "cluster-reachable",
                 "The local endpoint is served by member 8000000000000009 of cluster bad, but this agent belongs to"
                         + " cluster " + SampleCluster.CLUSTER.hex() + ", according to /state/members.json.",
-                "mv /state/members.json /state/members.json.cluster-");
+                RollbackDetector.ACCEPT);
         assertSays(
                 three().configured(Optional.of(configured("m2", Optional.empty()))),
                 "same-member",

@@ -28,12 +28,21 @@ class StatusLineTest {
     void showsTheClusterAndTheUnit() {
         assertEquals("healthy; etcd.service active", line(healthy));
         assertEquals(
-                "NO QUORUM: No leader.; etcd.service active",
+                "UNAVAILABLE: No leader.; etcd.service active",
                 line(report(Verdict.UNAVAILABLE, "active", "running", "No leader.")));
         assertEquals(
                 "degraded: Member node3 does not answer.; etcd.service activating (auto-restart)",
                 line(report(
                         Verdict.DEGRADED, "activating", "auto-restart", "Member node3 does not answer.", "And more.")));
+    }
+
+    @Test
+    void aFindingAboutThisNodeAloneIsNotHiddenByAHealthyCluster() {
+        NodeHealth node = Samples.node(Verdict.DEGRADED, healthy.node().unit(), Duration.ZERO, false);
+
+        String line = line(new HealthReport(healthy.cluster(), List.of(), node, null, null));
+
+        assertTrue(line.contains(Verdict.DEGRADED.word()), line);
     }
 
     @Test

@@ -4,6 +4,7 @@ import io.etcdagent.daemon.etcd.Credentials;
 import io.etcdagent.daemon.etcd.CurrentTls;
 import io.etcdagent.daemon.etcd.EtcdConnection;
 import io.etcdagent.daemon.etcd.EtcdConnections;
+import io.etcdagent.daemon.etcd.EtcdException;
 import io.etcdagent.daemon.etcd.EtcdLogin;
 import io.etcdagent.daemon.etcd.GrpcConnections;
 import io.etcdagent.daemon.etcd.PortState;
@@ -75,6 +76,11 @@ public final class TestConnections implements EtcdConnections {
     @Override
     public PortState probePort(URI url, Duration timeout) {
         return connections.probePort(url, timeout);
+    }
+
+    @Override
+    public void checkNewConnection(URI endpoint, Duration timeout) throws EtcdException {
+        connections.checkNewConnection(endpoint, timeout);
     }
 
     /** The connection to a member. */

@@ -1,0 +1,111 @@
+package io.etcdagent.daemon.cluster;
+
+import static io.etcdagent.daemon.testing.SampleCluster.id;
+import static io.etcdagent.daemon.testing.SampleCluster.member;
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertNotEquals;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import io.etcdagent.daemon.cluster.ClusterView.OtherCluster;
+import io.etcdagent.daemon.etcd.ClusterId;
+import io.etcdagent.daemon.etcd.MemberList;
+import io.etcdagent.daemon.etcd.TlsFailure;
+import io.etcdagent.daemon.testing.SampleCluster;
+import io.etcdagent.daemon.testing.Seen;
+import io.etcdagent.protocol.HealthReport;
+import io.etcdagent.protocol.Verdict;
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.MethodSource;
+
+/** The worst finding comes first, whatever else is wrong. */
+class HeadlineTest {
+
+    private static final ClusterId OTHER = new ClusterId(0xbad);
+    private static final List<OtherCluster> STRAY =
+            List.of(new OtherCluster(Seen.endpoint(3), new MemberList(OTHER, List.of(member(9, "default", false)))));
+
+    static Stream<SampleCluster> lesserFindings() {
+        return Stream.of(
+                SampleCluster.of(3),
+                SampleCluster.of(3).silent(2).alarm(1, "NOSPACE"),
+                SampleCluster.of(3).learner(4).runs(2, "3.5.0"),
+                SampleCluster.lost(3),
+                SampleCluster.led(3, 2).removed(1),
+                SampleCluster.led(3, 2).servedBy(id(9), OTHER));
+    }
+
+    @ParameterizedTest
+    @MethodSource("lesserFindings")
+    void twoClustersOutrankEverything(SampleCluster sample) {
+        ClusterView view = sample.lostWrites("Writes were lost.").cluster().withOtherClusters(STRAY);
+
+        assertTrue(view.isSplit());
+        assertHeadline(OtherClusters.conflict(view).orElseThrow().cause(), view);
+    }
+
+    @ParameterizedTest
+    @MethodSource("lesserFindings")
+    void lostWritesComeNext(SampleCluster sample) {
+        assertHeadline(
+                "Writes were lost.", sample.lostWrites("Writes were lost.").cluster());
+    }
+
+    @ParameterizedTest
+    @MethodSource("lesserFindings")
+    void thenPeersThatAcceptNoNewConnection(SampleCluster sample) {
+        ClusterView view = sample.cluster();
+        view = view.withNewConnections(view.observations(), Map.of(member(3, "m3", false), TlsFailure.STALE_CA));
+
+        assertHeadline(TlsAdvice.forPeers(view).orElseThrow().cause(), view);
+    }
+
+    @Test
+    void aRemovedLocalMemberOutranksAHealthyCluster() {
+        HealthReport report =
+                TestObserver.report(SampleCluster.led(3, 2).removed(1).cluster());
+
+        assertEquals(Verdict.UNAVAILABLE, report.verdict());
+        assertTrue(HealthReport.isNodeWorse(report.cluster(), report.node()));
+    }
+
+    @Test
+    void aLostQuorumIsNotAStuckAgent() {
+        HealthReport report = TestObserver.report(SampleCluster.of(3)
+                .readFails(1)
+                .silent(2)
+                .silent(3)
+                .listAge(Duration.ofMinutes(5))
+                .cluster());
+
+        assertFalse(report.node().stale());
+        assertFalse(HealthReport.isNodeWorse(report.cluster(), report.node()));
+    }
+
+    @Test
+    void aRestartIsNotAdvisedWhileTheHostsHaveDifferentAuthorities() {
+        ClusterView view = SampleCluster.of(3)
+                .tlsFails(1, TlsFailure.STALE_CA)
+                .tlsFails(2, TlsFailure.SERVER_UNTRUSTED)
+                .cluster();
+
+        assertEquals(
+                TlsFailure.SERVER_UNTRUSTED,
+                TlsAdvice.forClients(view).orElseThrow().failure());
+    }
+
+    private static void assertHeadline(String expected, ClusterView view) {
+        HealthReport report = TestObserver.report(view);
+        boolean isNodeWorse = HealthReport.isNodeWorse(report.cluster(), report.node());
+        assertEquals(
+                expected,
+                (isNodeWorse ? report.node().reasons() : report.cluster().reasons()).get(0));
+        assertNotEquals(Verdict.HEALTHY, report.cluster().verdict());
+        assertNotEquals(Verdict.HEALTHY, report.node().verdict());
+    }
+}
