@@ -4,20 +4,64 @@
 # shellcheck disable=SC2034,SC2046,SC2086,SC2154 # set or used by the program that sources this; leases are words
 
 scenario_etcd_that_does_not_start_again_stops_the_rollout() {
-    local follower leader
+    local follower leader started=$SECONDS
     follower=$(first_follower)
     leader=$(leader_host)
     down=("$follower")
-    # The default limit of five minutes is too long for a test.
-    must agent_with "$follower" Environment=ETCD_AGENT_VERIFY_TIMEOUT=15 && must becomes_calm || return 1
-    setting "$follower" etcd.service '[Service]' ExecStart= 'ExecStart=/usr/bin/etcd --no-such-flag'
-    # The output names the member, the gate, and the error message of its etcd.
-    must ends_with 1 ctl "$leader" rolling-restart -y --reason 'a broken one' && must says ' failed: ' && must says unit-active &&
-        must says no-such-flag && must says 'etcd-agentctl rollout resume' && must rollout_is "$leader" paused || return 1
-    usual_settings "$follower" etcd.service
+    # The preflight passes, because the settings break only while etcd is down.
+    must on_each install_hook break "[ \$(hostname) != $follower ] || echo ETCD_SNAPSHOT_COUNT=banana >>$(settings_file)" || return 1
+    must ends_with 1 ctl "$leader" rolling-restart -y --between break --reason 'a broken one' && must says ' failed: ' &&
+        must says unit-active && must says banana && must says 'etcd-agentctl rollout resume' && must rollout_is "$leader" paused &&
+        must test $((SECONDS - started)) -lt 60 || return 1
     # The agent keeps trying, so the operator only has to repair the cause.
-    must await 90 ctl "$leader" gates >"$hosts_work/gates.out" && must ends_with 0 ctl "$leader" rollout abort &&
-        must agent_with "$follower"
+    must on "$follower" sed -i /banana/d "$(settings_file)" && must await 90 ctl "$leader" gates >"$hosts_work/gates.out" &&
+        must ends_with 0 ctl "$leader" rollout abort && must on_each remove_hook break
+}
+
+settings_file() { if [ "$cluster_layout" = debian ]; then echo /etc/default/etcd; else echo /etc/etcd.env; fi; }
+
+# install_hook NAME COMMANDS HOST
+install_hook() { printf '#!/bin/sh\n%s\n' "$2" | install -m 0755 /dev/stdin "$(host_root "$3")/etc/etcd-agent/between.d/$1"; }
+remove_hook() { rm "$(host_root "$2")/etc/etcd-agent/between.d/$1"; }
+
+scenario_a_member_that_would_not_come_back_is_not_stopped() {
+    local line
+    for line in ETCD_FORCE_NEW_CLUSTER=true ETCD_QUOTA_BACKEND_BYTES=8G ETCD_DATA_DIR=/var/lib/etcd/elsewhere \
+        ETCD_PEER_KEY_FILE=/etc/ssl/etcd/ssl/ca.pem ETCD_INITIAL_ADVERTISE_PEER_URLS=https://host2:2390; do
+        printf '%s\n' "$line" >>"$(host_root host2)$(settings_file)"
+        must ends_with 3 ctl host2 restart && must says next-start && must ends_with 2 on host2 etcd-agent --check-config &&
+            must says "PROBLEM" && must ends_with 0 ctl host2 health && must says next-start &&
+            must ends_with 1 ctl host2 diagnose && must says next-start || fail "with $line" || return 1
+        # shellcheck disable=SC2016 # for sed
+        on host2 sed -i '$d' "$(settings_file)"
+    done
+    must ends_with 0 ctl host2 gates
+}
+
+scenario_nothing_starts_a_member_without_its_data() {
+    local member
+    member=$(on host2 find "$(data_directory)" -maxdepth 2 -name member)
+    down=(host2)
+    must install_hook lose "mv $member $member.away" host2 && must ends_with 1 ctl host2 restart --between lose && must says 'stays down' &&
+        must ends_with 3 on host2 systemctl is-active etcd-agent-rescue.timer && must ends_with 3 ctl host2 start &&
+        must ends_with 3 ctl host1 restart && must says no-other-disruption || return 1
+    # Neither does the rescue timer of a dead agent, nor the next agent.
+    must on host2 systemctl stop etcd-agent && must on host2 systemctl start etcd-agent-rescue.service &&
+        must on host2 systemctl start etcd-agent && must ends_with 3 ctl host2 start &&
+        must ends_with 3 on host2 systemctl is-active etcd && must on host2 test ! -e "$member" || return 1
+    must on host2 mv "$member.away" "$member" && must ends_with 0 ctl host2 start --settle 0 && must remove_hook lose host2
+}
+
+# etcd 3.6 beside 3.4 makes the others panic; 3.3 cannot run in a cluster of 3.4.
+scenario_etcd_upgraded_to_a_version_that_does_not_fit_stays_down() {
+    local other
+    down=(host3)
+    other=$(etcd_directory 3.6 || etcd_directory 3.3) || fail "neither etcd 3.6 nor 3.3 can be had" || return 1
+    must install -D -m 0755 "$other/etcd" "$(host_root host3)/opt/other/etcd" && must on host3 cp /usr/bin/etcd /opt/other/old &&
+        must install_hook skip 'exec install /opt/other/etcd /usr/bin/etcd' host3 || return 1
+    must ends_with 1 ctl host3 restart --between skip && must says 'Install etcd 3.4 or 3.5 as /usr/bin/etcd' &&
+        must ends_with 3 on host3 systemctl is-active etcd && must on host3 install /opt/other/old /usr/bin/etcd &&
+        must ends_with 0 ctl host3 start --settle 0 && must remove_hook skip host3 && must on host3 rm -r /opt/other
 }
 
 # The agent's sandbox only gives access to the old directory. So the agent must end and be started again, or it could

@@ -6,8 +6,11 @@ import java.io.IOException;
 import java.io.InputStream;
 import java.io.InterruptedIOException;
 import java.nio.charset.StandardCharsets;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
+import java.util.Map;
+import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.Stream;
@@ -19,8 +22,15 @@ import java.util.stream.Stream;
  *
  * @param words the program, looked up in {@code PATH}, and its arguments; no shell is involved
  * @param deadline from the start; after that the program is killed with all its descendants
+ * @param environment replaces the environment of this process; empty to inherit it
+ * @param directory the working directory; empty for that of this process
  */
-public record Command(List<String> words, Duration deadline) {
+public record Command(
+        List<String> words, Duration deadline, Optional<Map<String, String>> environment, Optional<Path> directory) {
+
+    public Command(List<String> words, Duration deadline) {
+        this(words, deadline, Optional.empty(), Optional.empty());
+    }
 
     /**
      * How much of each output is kept: enough for all that systemd's commands print here, except for a journal with
@@ -73,6 +83,11 @@ public record Command(List<String> words, Duration deadline) {
 
     private Process start() throws IOException {
         ProcessBuilder builder = new ProcessBuilder(words).redirectInput(new File("/dev/null"));
+        directory.ifPresent(path -> builder.directory(path.toFile()));
+        environment.ifPresent(variables -> {
+            builder.environment().clear();
+            builder.environment().putAll(variables);
+        });
         builder.environment().keySet().removeAll(NOT_INHERITED);
         builder.environment().put("LC_ALL", "C");
         builder.environment().put("TZ", "UTC");

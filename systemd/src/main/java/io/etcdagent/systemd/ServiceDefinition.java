@@ -19,6 +19,8 @@ import java.util.stream.Stream;
  *     them with spaces between them and without quotes, so an argument that contains a space becomes several words
  * @param mainPid the main process; 0 if none is running
  * @param user the user as which it runs; empty for root
+ * @param group its primary group; empty for that of the user
+ * @param supplementaryGroups the groups of {@code SupplementaryGroups=}
  * @param workingDirectory the directory in which the program starts, and to which relative paths refer
  * @param reloadNeeded whether the unit's files have changed since systemd read them
  */
@@ -31,6 +33,8 @@ public record ServiceDefinition(
         List<String> command,
         long mainPid,
         String user,
+        String group,
+        List<String> supplementaryGroups,
         String workingDirectory,
         boolean reloadNeeded) {
 
@@ -42,6 +46,8 @@ public record ServiceDefinition(
             "ExecStart",
             "MainPID",
             "User",
+            "Group",
+            "SupplementaryGroups",
             "WorkingDirectory",
             "NeedDaemonReload");
 
@@ -81,6 +87,8 @@ public record ServiceDefinition(
                 command(last(properties, "ExecStart")),
                 mainPid(last(properties, "MainPID")),
                 last(properties, "User"),
+                last(properties, "Group"),
+                assignments(last(properties, "SupplementaryGroups")),
                 // With "!" the directory may be missing.
                 last(properties, "WorkingDirectory").replaceFirst("^[!-]", ""),
                 last(properties, "NeedDaemonReload").equals("yes"));

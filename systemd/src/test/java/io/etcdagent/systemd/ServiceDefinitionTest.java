@@ -46,6 +46,8 @@ class ServiceDefinitionTest {
                         List.of("/usr/bin/etcd", "--name", "a", "$DAEMON_ARGS", "--x=${FOO}"),
                         57,
                         "etcd",
+                        "",
+                        List.of(),
                         "/var/tmp",
                         true),
                 read(printed));
@@ -60,7 +62,8 @@ class ServiceDefinitionTest {
                 """;
 
         assertEquals(
-                new ServiceDefinition(ETCD, "not-found", List.of(), List.of(), List.of(), List.of(), 0, "", "", false),
+                new ServiceDefinition(
+                        ETCD, "not-found", List.of(), List.of(), List.of(), List.of(), 0, "", "", List.of(), "", false),
                 read(printed));
     }
 

@@ -54,6 +54,7 @@ import io.etcdagent.daemon.operation.OperationHistory;
 import io.etcdagent.daemon.operation.Operations;
 import io.etcdagent.daemon.operation.RestoredData;
 import io.etcdagent.daemon.operation.Unlock;
+import io.etcdagent.daemon.preflight.Preflight;
 import io.etcdagent.daemon.rollout.RolloutStore;
 import io.etcdagent.daemon.rollout.Rollouts;
 import io.etcdagent.daemon.storage.AtomicFile;
@@ -218,6 +219,7 @@ final class Agent implements AutoCloseable {
         registry = new AgentRegistry(shared, config.keys(), CALL, () -> registration(version, since), time);
 
         // What stops and starts this node's member.
+        Preflight preflight = platform.preflight(config);
         Diagnostics diagnostics = new Diagnostics(
                 identity,
                 unit,
@@ -228,6 +230,7 @@ final class Agent implements AutoCloseable {
                 rollbacks::marks);
         Dependencies dependencies = new Dependencies(
                 unit,
+                () -> preflight.check(cluster()),
                 platform.between(config, state),
                 BootId::read,
                 health::freshOrBlind,

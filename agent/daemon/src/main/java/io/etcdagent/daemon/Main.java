@@ -1,11 +1,16 @@
 package io.etcdagent.daemon;
 
+import io.etcdagent.daemon.cluster.MemberCache;
 import io.etcdagent.daemon.config.AgentConfig;
 import io.etcdagent.daemon.config.ConfigReport;
 import io.etcdagent.daemon.config.Setting;
 import io.etcdagent.daemon.config.SettingValues;
 import io.etcdagent.daemon.discovery.ConfigWarnings.Problem;
 import io.etcdagent.daemon.discovery.LocalMember;
+import io.etcdagent.daemon.operation.Journal;
+import io.etcdagent.daemon.preflight.PreflightFinding;
+import io.etcdagent.daemon.preflight.PreflightReport;
+import io.etcdagent.daemon.storage.AtomicFile;
 import io.etcdagent.daemon.storage.DataDirectory;
 import io.etcdagent.daemon.storage.OpenedDirectory;
 import io.etcdagent.daemon.unit.EnvironmentFile;
@@ -31,6 +36,7 @@ public final class Main {
 
     private static final int FAILED = 1;
     private static final int USAGE = 2;
+    private static final int HARMFUL_START = 3;
 
     /** How often to check whether etcd runs by now. Each check calls systemctl. */
     private static final long LOOK_FOR_ETCD_SECONDS = 10;
@@ -42,7 +48,7 @@ public final class Main {
     private static final long LOOK_AT_DATA_SECONDS = 30;
 
     private static final String HELP = """
-            Usage: etcd-agent [--help | --version | --check-config | --data-paths]
+            Usage: etcd-agent [--help | --version | --check-config | --check-start | --data-paths]
 
             Runs beside one etcd member, in the foreground, until it gets SIGTERM; that never touches etcd.
             Ask it with etcd-agentctl, or with: curl --unix-socket SOCKET http://agent/v1/health
@@ -50,6 +56,7 @@ public final class Main {
               --check-config   print each setting, its value and where it comes from, what is known of the etcd
                                member, and what is wrong; reads /etc/default/etcd-agent as the service does.
                                Run it as the agent's user: sudo -u etcd etcd-agent --check-config
+              --check-start    print what would make a start of etcd harmful now; the rescue timer runs this
               --data-paths     print the directories that the agent has to write to so that 'recover' can move
                                the member's data aside and backups have their place; etcd-agent-adapt opens
                                the service's sandbox for them
@@ -67,7 +74,8 @@ public final class Main {
 
             Exit status: 0 stopped by a signal, 1 could not start, 2 wrong usage or configuration. With
             --check-config: 0 nothing is in the way (there may be warnings), 2 a setting is wrong or a problem
-            keeps the agent from speaking with its member.""";
+            keeps the agent from speaking with its member or etcd from coming back after a restart. With
+            --check-start: 3 etcd must not be started.""";
 
     private final Map<String, String> environment;
     private final PrintStream out;
@@ -104,6 +112,7 @@ public final class Main {
                 yield 0;
             }
             case "--check-config" -> main.checkConfig();
+            case "--check-start" -> main.checkStart();
             case "--data-paths" -> main.dataPaths();
             default -> main.fail(USAGE, "no such option: " + arguments[0] + "; see: etcd-agent --help");
         };
@@ -136,10 +145,36 @@ public final class Main {
         if (report.isEmpty()) {
             return USAGE;
         }
-        ConfigReport tried = report.get().withCertificates(Clock.systemUTC()).tryFiles();
+        ConfigReport tried =
+                report.get().withCertificates(Clock.systemUTC()).tryFiles().with(preflight(report.get()));
         tried.print(out);
         tried.errors().forEach(error -> err.println("etcd-agent: " + error));
         return tried.passes() ? 0 : USAGE;
+    }
+
+    /** Only a certain harm counts: if this fails for any other reason, the rescue timer must still start etcd. */
+    private int checkStart() {
+        Optional<ConfigReport> report = reportOfService();
+        if (report.isEmpty() || report.get().config().isEmpty()) {
+            return USAGE;
+        }
+        Journal journal = Journal.in(
+                new AtomicFile(report.get().config().get().stateDirectory().resolve(Journal.FILE_NAME)));
+        List<PreflightFinding> harmful = journal.excuse(preflight(report.get())).findings().stream()
+                .filter(finding -> finding.severity() == PreflightFinding.Severity.HARMFUL)
+                .toList();
+        harmful.forEach(
+                finding -> out.println("etcd must not be started. " + finding.message() + " " + finding.remedy()));
+        return harmful.isEmpty() ? 0 : HARMFUL_START;
+    }
+
+    /** The preflight without the running agent, which may be dead: the cluster is as that agent saved it last. */
+    private PreflightReport preflight(ConfigReport report) {
+        if (report.config().isEmpty() || report.detected().member().isEmpty()) {
+            return PreflightReport.PASSED;
+        }
+        AgentConfig config = report.config().get();
+        return platform.preflight(config).check(MemberCache.savedView(config.stateDirectory(), platform.time()));
     }
 
     private int dataPaths() {

@@ -4,7 +4,10 @@ import io.etcdagent.daemon.backup.BackupSteps;
 import io.etcdagent.daemon.checks.NodeMonitor;
 import io.etcdagent.daemon.config.AgentConfig;
 import io.etcdagent.daemon.discovery.EtcdDiscovery;
+import io.etcdagent.daemon.etcd.TlsFiles;
 import io.etcdagent.daemon.operation.Journal;
+import io.etcdagent.daemon.preflight.HostPreflight;
+import io.etcdagent.daemon.preflight.Preflight;
 import io.etcdagent.daemon.rollout.Rollouts;
 import io.etcdagent.daemon.storage.StateDirectory;
 import io.etcdagent.daemon.supervision.SystemdNotifier;
@@ -49,6 +52,32 @@ class Platform {
 
     private static EtcdDiscovery discovery() {
         return new EtcdDiscovery(new Systemctl(SYSTEMD_ANSWERS_WITHIN), Path.of("/proc"));
+    }
+
+    /** The check of etcd's next start. */
+    Preflight preflight(AgentConfig config) {
+        Path state = config.stateDirectory();
+        Optional<Path> ca = config.tls().map(TlsFiles::ca);
+        Optional<Path> child = config.unit().child();
+        return child.isPresent()
+                ? new HostPreflight(
+                        () -> discovery()
+                                .nextStartOfChild(
+                                        child.get().resolve("etcd").toAbsolutePath(),
+                                        child.get().resolve("etcd.env"),
+                                        state),
+                        ChildProcessUnit.joinFile(state),
+                        state,
+                        ca,
+                        List.of(),
+                        time())
+                : new HostPreflight(
+                        () -> discovery().nextStartOfUnit(config.unit().systemd()),
+                        JoinSettings.FILE,
+                        state,
+                        ca,
+                        HostPreflight.SANDBOXED,
+                        time());
     }
 
     /** What runs etcd here. */
@@ -111,7 +140,7 @@ class Platform {
 
     /** The journal of this node's operations. */
     Journal journal(StateDirectory state) {
-        return Journal.in(state.file("operation.json"));
+        return Journal.in(state.file(Journal.FILE_NAME));
     }
 
     /** How systemd expects this process to report to it. */

@@ -15,6 +15,7 @@ import com.tngtech.archunit.core.importer.ClassFileImporter;
 import com.tngtech.archunit.core.importer.ImportOption;
 import io.etcdagent.daemon.data.Output;
 import io.etcdagent.daemon.data.OutputGone;
+import io.etcdagent.daemon.unit.EtcdUnit;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Set;
@@ -44,6 +45,7 @@ class LayersTest {
             "gates",
             "diagnosis",
             "checks",
+            "preflight",
             "cluster",
             "coordination",
             "discovery",
@@ -92,6 +94,21 @@ class LayersTest {
                     .resideInAnyPackage(above)
                     .check(CLASSES);
         }
+    }
+
+    /** S6: no operation starts etcd without the preflight. */
+    @Test
+    void operationsStartEtcdInOnePlace() {
+        noClasses()
+                .that()
+                .resideOutsideOfPackage(packageOf("unit"))
+                .and()
+                .doNotHaveSimpleName("EtcdStarter")
+                .and()
+                .doNotHaveSimpleName("Agent")
+                .should()
+                .callMethod(EtcdUnit.class, "start")
+                .check(CLASSES);
     }
 
     @Test

@@ -7,6 +7,7 @@ import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.time.Time;
 import java.net.URI;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.time.Instant;
@@ -27,6 +28,8 @@ import org.slf4j.LoggerFactory;
 public final class MemberCache {
 
     private static final Logger log = LoggerFactory.getLogger(MemberCache.class);
+
+    private static final String FILE_NAME = "members.json";
 
     /** How far the age on disk may lag behind. A changed list is written at once, but its age alone only this often. */
     private static final Duration REFRESH = Duration.ofMinutes(10);
@@ -83,7 +86,7 @@ public final class MemberCache {
 
     /** Reads the file in a directory. One that this agent cannot understand is moved aside and counts as missing. */
     public MemberCache(Path stateDirectory, Time time) {
-        this.file = new StateFile<>(stateDirectory.resolve("members.json"), Stored.class, "a member list");
+        this.file = new StateFile<>(stateDirectory.resolve(FILE_NAME), Stored.class, "a member list");
         this.time = time;
         Optional<Content> content = file.read(stored -> new Content(
                 stored.list(),
@@ -98,6 +101,21 @@ public final class MemberCache {
                                 Duration.between(before.knownAt(), time.now()).toNanos())
                         .map(age -> Math.max(0, age))
                         .orElse(0L);
+    }
+
+    /** The cluster as an agent saved it in a directory, with no member asked; empty if this user may not read that. */
+    public static ClusterView savedView(Path stateDirectory, Time time) {
+        Optional<MemberCache> cache = Files.isReadable(stateDirectory.resolve(FILE_NAME))
+                ? Optional.of(new MemberCache(stateDirectory, time))
+                : Optional.empty();
+        return new ClusterView(
+                cache.flatMap(MemberCache::list),
+                cache.map(MemberCache::listAge).orElse(Duration.ZERO),
+                cache.flatMap(MemberCache::local),
+                List.of(),
+                List.of(),
+                Optional.empty(),
+                time.nanos());
     }
 
     public Optional<MemberList> list() {

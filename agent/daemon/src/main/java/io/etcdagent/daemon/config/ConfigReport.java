@@ -13,6 +13,7 @@ import io.etcdagent.daemon.etcd.CurrentTls;
 import io.etcdagent.daemon.etcd.EtcdLogin;
 import io.etcdagent.daemon.etcd.TlsFiles;
 import io.etcdagent.daemon.http.TlsListener;
+import io.etcdagent.daemon.preflight.PreflightReport;
 import io.etcdagent.daemon.storage.ReadAccess;
 import io.etcdagent.protocol.tls.TlsFilesException;
 import java.io.PrintStream;
@@ -75,6 +76,19 @@ public record ConfigReport(
         });
         return new ConfigReport(
                 values, errors, config, detected, all.stream().distinct().toList());
+    }
+
+    /** This report, plus the problems of etcd's next start. */
+    public ConfigReport with(PreflightReport preflight) {
+        Stream<Problem> findings = preflight.findings().stream()
+                .map(finding -> new Problem(
+                        finding.blocksRestart(), finding.message().replaceFirst("\\.$", ""), finding.remedy()));
+        return new ConfigReport(
+                values,
+                errors,
+                config,
+                detected,
+                Stream.concat(problems.stream(), findings).toList());
     }
 
     private static String currentUser() {

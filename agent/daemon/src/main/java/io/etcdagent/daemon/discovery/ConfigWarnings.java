@@ -15,22 +15,11 @@ import java.util.stream.Stream;
 /** Finds what an operator should fix in etcd's settings and certificates on this host. Reads nothing itself. */
 public final class ConfigWarnings {
 
-    /** The settings that must be whole numbers. */
-    private static final List<String> NUMBERS = List.of(
-            "quota-backend-bytes",
-            "snapshot-count",
-            "heartbeat-interval",
-            "election-timeout",
-            "max-snapshots",
-            "max-wals",
-            "max-txn-ops",
-            "max-request-bytes");
-
     /**
      * The settings for founding or joining a cluster. A member with data ignores them, and a member that was recovered
      * ran with other ones than its unit has.
      */
-    private static final Pattern BOOTSTRAP_SETTING = Pattern.compile("initial-.*|discovery.*|force-new-cluster");
+    private static final Pattern BOOTSTRAP_SETTING = Pattern.compile("initial-.*|discovery.*");
 
     private static final Pattern LOOPBACK = Pattern.compile("localhost|127\\.[0-9.]+|\\[::1\\]|\\[0:0:0:0:0:0:0:1\\]");
 
@@ -60,7 +49,7 @@ public final class ConfigWarnings {
     }
 
     /**
-     * What will go wrong or change when etcd starts the next time.
+     * What will change when etcd starts the next time.
      *
      * @param next the command and environment of the next start
      * @param then the settings of the next start
@@ -83,32 +72,7 @@ public final class ConfigWarnings {
                     "If that is intended, restart it with: etcd-agentctl restart; and the agent with: systemctl"
                             + " restart etcd-agent"));
         }
-        // etcd refuses to start with both since 3.4 (pkg/flags/flag.go), which is often noticed only after an upgrade.
-        // With a config file it ignores both.
-        String twice = next.environment().keySet().stream()
-                .filter(name -> name.startsWith("ETCD_") && next.flags().containsKey(EtcdSettings.flag(name)))
-                .flatMap(name -> next.variable(name).stream())
-                .map(SourcedValue::source)
-                .collect(Collectors.joining(" and "));
-        if (!twice.isEmpty()
-                && EtcdSettings.of(next, then.workingDirectory())
-                        .get("config-file")
-                        .isEmpty()) {
-            problems.add(Problem.warning(
-                    "The command line of " + unit + " has a flag for the same setting as " + twice
-                            + ": etcd 3.4 and newer does not start with both",
-                    "Remove the flag or the variable before the next restart"));
-        }
-        for (String name : NUMBERS) {
-            then.get(name)
-                    .filter(found -> !found.value().strip().matches("[-+]?\\d+"))
-                    .ifPresent(found -> problems.add(Problem.warning(
-                            "etcd will not start again: " + name + " must be a whole number, but is '" + found.value()
-                                    + "' (" + found.source() + ")",
-                            name.endsWith("-bytes")
-                                    ? "Write it in bytes, such as 8589934592 for 8 GiB, before anybody restarts it"
-                                    : "Correct it before anybody restarts it")));
-        }
+
         return problems;
     }
 

@@ -1,5 +1,9 @@
 package io.etcdagent.daemon.discovery;
 
+import java.io.IOException;
+import java.io.InputStream;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -17,7 +21,8 @@ import java.util.regex.Pattern;
  * @param environment each variable with where it was set
  * @param script whether the program is a script, whatever its name
  */
-record EtcdCommand(List<String> words, String place, Map<String, SourcedValue<String>> environment, boolean script) {
+public record EtcdCommand(
+        List<String> words, String place, Map<String, SourcedValue<String>> environment, boolean script) {
 
     /** With these commands etcd is not a member, but a proxy to members on other hosts (etcdmain/main.go). */
     private static final Set<String> PROXIES = Set.of("gateway", "grpc-proxy");
@@ -30,6 +35,18 @@ record EtcdCommand(List<String> words, String place, Map<String, SourcedValue<St
 
     private static final Pattern VARIABLE_IN_WORD = Pattern.compile("\\$(?:\\$|\\{([A-Za-z_][A-Za-z0-9_]*)\\})");
     private static final Pattern PART_OF_VALUE = Pattern.compile("(?:'[^']*'|\"(?:[^\"\\\\]|\\\\.)*\"|[^\\s'\"])+");
+
+    /** Programs that run the rest of their command line unchanged. */
+    private static final Pattern LAUNCHER =
+            Pattern.compile("(?:.*/)?(?:env|nice|ionice|chrt|taskset|numactl|(?:ba|da)?sh)");
+
+    /** What may precede etcd: options, numbers, assignments that etcd does not read, and further launchers. */
+    private static final Pattern LAUNCHER_ARGUMENT = Pattern.compile(
+            "exec|-[cnat]?[0-9]*|[0-9,-]+|--(?:interleave|cpunodebind|membind)=[\\w,-]+|(?!ETCD_)\\w+=(?:\\w*|\\$\\(nproc\\))|"
+                    + LAUNCHER.pattern());
+
+    /** A word that means the same with and without a shell, apart from its quotes. */
+    private static final Pattern LITERAL = Pattern.compile("(?:[\\w./:,=@+%-]|\"[\\w./:,=@+%\\[\\]-]*\")+");
 
     /** Parses assignments {@code NAME=VALUE}, and skips anything else. */
     static Map<String, SourcedValue<String>> environment(List<String> assignments, String place) {
@@ -73,12 +90,40 @@ record EtcdCommand(List<String> words, String place, Map<String, SourcedValue<St
                 .orElse("");
     }
 
-    String program() {
+    /**
+     * The command of etcd itself, if this one only passes it on, as {@code bash -c "GOMAXPROCS=$(nproc) /usr/bin/etcd"} or
+     * {@code ionice -c2 /usr/bin/etcd} do. Anything that could change etcd's settings leaves this command as it is.
+     */
+    EtcdCommand unwrapped() {
+        if (!LAUNCHER.matcher(program()).matches()) {
+            return this;
+        }
+        List<String> rest =
+                words.stream().dropWhile(LAUNCHER_ARGUMENT.asMatchPredicate()).toList();
+        if (rest.isEmpty() || !rest.stream().allMatch(LITERAL.asMatchPredicate())) {
+            return this;
+        }
+        List<String> unquoted =
+                rest.stream().map(word -> word.replace("\"", "")).toList();
+        EtcdCommand inner = new EtcdCommand(unquoted, place, environment, isScript(Path.of(unquoted.get(0))));
+        return inner.isEtcd() ? inner : this;
+    }
+
+    /** A script may be named etcd, and start the real one with other arguments. */
+    static boolean isScript(Path program) {
+        try (InputStream file = Files.newInputStream(program)) {
+            return file.read() == '#' && file.read() == '!';
+        } catch (IOException e) {
+            return false;
+        }
+    }
+
+    public String program() {
         return words.isEmpty() ? "nothing" : words.get(0);
     }
 
     /** Whether the program is etcd itself. A shell or a container tool that runs etcd has arguments of its own. */
-    boolean isEtcd() {
+    public boolean isEtcd() {
         return !script && ETCD_PROGRAM.matcher(program()).matches();
     }
 
@@ -88,7 +133,7 @@ record EtcdCommand(List<String> words, String place, Map<String, SourcedValue<St
     }
 
     /** A variable, if it is not empty: etcd treats an empty variable as not set (pkg/flags/flag.go). */
-    Optional<SourcedValue<String>> variable(String name) {
+    public Optional<SourcedValue<String>> variable(String name) {
         return Optional.ofNullable(environment.get(name))
                 .filter(found -> !found.value().isEmpty());
     }
@@ -98,7 +143,7 @@ record EtcdCommand(List<String> words, String place, Map<String, SourcedValue<St
      * next word, up to the first word that is not a flag. A flag without a value is a switch that is on. If a flag is
      * given twice, the last one counts. Empty if another program starts etcd.
      */
-    Map<String, String> flags() {
+    public Map<String, String> flags() {
         Map<String, String> flags = new LinkedHashMap<>();
         for (int i = 1; isEtcd() && i < words.size(); i++) {
             String word = words.get(i);

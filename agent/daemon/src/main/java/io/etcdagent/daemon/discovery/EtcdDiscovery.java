@@ -11,7 +11,6 @@ import io.etcdagent.systemd.Systemctl;
 import io.etcdagent.systemd.SystemdException;
 import io.etcdagent.systemd.UnitName;
 import java.io.IOException;
-import java.io.InputStream;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.AccessDeniedException;
 import java.nio.file.DirectoryStream;
@@ -23,6 +22,7 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
 import java.util.stream.Stream;
 
 /**
@@ -83,7 +83,7 @@ public final class EtcdDiscovery {
                             + " list-units --all' shows all), then run: /usr/lib/etcd-agent/etcd-agent-adapt");
         }
         List<Problem> problems = new ArrayList<>();
-        EtcdCommand next = command(service, Map.of(), problems);
+        EtcdCommand next = command(service, Map.of(), problems, problems);
         Optional<String> proxy = next.proxy();
         if (proxy.isPresent()) {
             return nothing(
@@ -92,9 +92,89 @@ public final class EtcdDiscovery {
                     "Run the agent only on hosts that have a member; here: systemctl disable --now etcd-agent");
         }
         Optional<EtcdCommand> running = running(service, next, problems);
-        Path directory = Path.of(service.workingDirectory().startsWith("/") ? service.workingDirectory() : "/");
+        Path directory = workingDirectory(service);
         String user = service.user().isEmpty() ? "root" : service.user();
         return judge(unit.value(), next, running, directory, Optional.of(user), problems);
+    }
+
+    /**
+     * Reads how the unit will start etcd the next time.
+     *
+     * @throws UnitException if systemd does not answer, or cannot start the unit
+     */
+    public NextStart nextStartOfUnit(UnitName unit) throws UnitException {
+        ServiceDefinition service;
+        try {
+            service = ServiceDefinition.ask(systemctl, unit);
+        } catch (SystemdException e) {
+            throw new UnitException(String.valueOf(e.getMessage()), e);
+        }
+        if (!service.loadState().equals("loaded") || service.command().isEmpty()) {
+            throw new UnitException("systemd cannot start " + unit + " (" + service.loadState() + ")");
+        }
+        List<Problem> errors = new ArrayList<>();
+        List<Problem> unreadable = new ArrayList<>();
+        EtcdCommand command = command(service, Map.of(), errors, unreadable).unwrapped();
+        Optional<EtcdCommand> process = running(service, command, new ArrayList<>());
+        if (process.isPresent() && String.join(" ", process.get().words()).equals(String.join(" ", command.words()))) {
+            // systemctl prints arguments without quotes, so only the process shows which of them contain spaces.
+            command = new EtcdCommand(process.get().words(), command.place(), command.environment(), command.script());
+        }
+        Path directory = workingDirectory(service);
+        Optional<ConfigFile> file = configFile(unit.value(), command, directory, errors);
+        return new NextStart(
+                unit.value(),
+                command,
+                settings(command, directory, file),
+                file,
+                process.map(running -> settings(unit.value(), running, directory, new ArrayList<>())),
+                launcher(service),
+                service.reloadNeeded(),
+                errors,
+                unreadable);
+    }
+
+    /** Root must not run a program that etcd's user may control, and could read files that etcd cannot. */
+    private static List<String> launcher(ServiceDefinition service) {
+        if (!"root".equals(System.getProperty("user.name"))
+                || Set.of("", "root", "0").contains(service.user())) {
+            return List.of();
+        }
+        List<String> command = new ArrayList<>(List.of("/sbin/runuser", "-u", service.user()));
+        if (!service.group().isEmpty()) {
+            command.addAll(List.of("-g", service.group()));
+        }
+        service.supplementaryGroups().forEach(group -> command.addAll(List.of("-G", group)));
+        command.add("--");
+        return command;
+    }
+
+    private static Path workingDirectory(ServiceDefinition service) {
+        return Path.of(service.workingDirectory().startsWith("/") ? service.workingDirectory() : "/");
+    }
+
+    /** Like {@link #nextStartOfUnit}, for the member that the agent runs itself. */
+    public NextStart nextStartOfChild(Path binary, Path environmentFile, Path directory) throws UnitException {
+        Map<String, SourcedValue<String>> environment = new HashMap<>();
+        try {
+            put(environment, environmentFile, EnvironmentFile.read(environmentFile));
+        } catch (IOException e) {
+            throw new UnitException(unreadable("etcd", environmentFile, e).what(), e);
+        }
+        EtcdCommand command =
+                new EtcdCommand(List.of(binary.toString()), "", environment, EtcdCommand.isScript(binary));
+        List<Problem> errors = new ArrayList<>();
+        Optional<ConfigFile> file = configFile("etcd", command, directory, errors);
+        return new NextStart(
+                "etcd",
+                command,
+                settings(command, directory, file),
+                file,
+                Optional.empty(),
+                List.of(),
+                false,
+                errors,
+                List.of());
     }
 
     /**
@@ -134,7 +214,7 @@ public final class EtcdDiscovery {
                     + unit + "' says why");
         }
         List<Problem> unread = new ArrayList<>();
-        EtcdCommand next = command(service, Map.of(file, JoinCheck.SUPPOSED), unread);
+        EtcdCommand next = command(service, Map.of(file, JoinCheck.SUPPOSED), unread, unread);
         return JoinCheck.obstacle(service, file, next, unread);
     }
 
@@ -146,9 +226,14 @@ public final class EtcdDiscovery {
      * The command and environment with which the unit will start etcd the next time.
      *
      * @param supposed content to assume for some of the unit's environment files, instead of reading them
+     * @param missing receives the files without which systemd does not start the unit
+     * @param problems receives the files that cannot be read
      */
     private static EtcdCommand command(
-            ServiceDefinition service, Map<Path, Map<String, String>> supposed, List<Problem> problems) {
+            ServiceDefinition service,
+            Map<Path, Map<String, String>> supposed,
+            List<Problem> missing,
+            List<Problem> problems) {
         Map<String, SourcedValue<String>> environment =
                 EtcdCommand.environment(service.environment(), "in Environment= of " + service.unit());
         for (VariablesFile entry : service.environmentFiles()) {
@@ -158,7 +243,7 @@ public final class EtcdDiscovery {
                     put(environment, file, content == null ? EnvironmentFile.read(file) : content);
                 } catch (NoSuchFileException e) {
                     if (!entry.optional()) {
-                        problems.add(Problem.blocking(
+                        missing.add(Problem.blocking(
                                 file + ", which " + service.unit() + " needs (EnvironmentFile=), does not exist", ""));
                     }
                 } catch (IOException e) {
@@ -179,7 +264,7 @@ public final class EtcdDiscovery {
                 words,
                 "in ExecStart of " + service.unit(),
                 environment,
-                !words.isEmpty() && isScript(Path.of(words.get(0))));
+                !words.isEmpty() && EtcdCommand.isScript(Path.of(words.get(0))));
     }
 
     private static void put(Map<String, SourcedValue<String>> environment, Path file, Map<String, String> content) {
@@ -202,15 +287,6 @@ public final class EtcdDiscovery {
             problems.add(unreadable("etcd", directory, e));
         }
         return found.stream().sorted().toList();
-    }
-
-    /** A script may be named etcd, and start the real one with other arguments. */
-    private static boolean isScript(Path program) {
-        try (InputStream file = Files.newInputStream(program)) {
-            return file.read() == '#' && file.read() == '!';
-        } catch (IOException notThere) {
-            return false;
-        }
     }
 
     private static Problem unreadable(String whose, Path file, IOException e) {
@@ -280,25 +356,25 @@ public final class EtcdDiscovery {
     }
 
     private static EtcdSettings settings(String unit, EtcdCommand command, Path directory, List<Problem> problems) {
+        return settings(command, directory, configFile(unit, command, directory, problems));
+    }
+
+    private static EtcdSettings settings(EtcdCommand command, Path directory, Optional<ConfigFile> file) {
         EtcdSettings given = EtcdSettings.of(command, directory);
-        Optional<String> named = given.get("config-file").map(SourcedValue::value);
-        if (named.isEmpty()) {
-            return given;
-        }
-        Path file = directory.resolve(named.get());
-        Map<String, String> content = Map.of();
+        return given.get("config-file")
+                .map(name -> given.replacedBy(file.map(ConfigFile::settings).orElse(Map.of()), "in " + name.value()))
+                .orElse(given);
+    }
+
+    private static Optional<ConfigFile> configFile(
+            String unit, EtcdCommand command, Path directory, List<Problem> problems) {
+        Optional<Path> file =
+                EtcdSettings.of(command, directory).path("config-file").map(SourcedValue::value);
         try {
-            ConfigFile read = ConfigFile.read(file);
-            content = read.settings();
-            if (!read.ignored().isEmpty()) {
-                problems.add(Problem.warning(
-                        "etcd ignores " + String.join(", ", read.ignored()) + " at the top level of " + file,
-                        "Move it to client-transport-security or peer-transport-security, as cert-file, key-file and"
-                                + " trusted-ca-file"));
-            }
+            return file.isEmpty() ? Optional.empty() : Optional.of(ConfigFile.read(file.get()));
         } catch (IOException e) {
-            problems.add(unreadable(unit, file, e));
+            problems.add(unreadable(unit, file.get(), e));
+            return Optional.empty();
         }
-        return given.replacedBy(content, "in " + named.get());
     }
 }

@@ -56,7 +56,7 @@ public final class EtcdSettings {
     }
 
     /** Settings from flags and variables; a flag wins over its variable. */
-    static EtcdSettings of(EtcdCommand command, Path workingDirectory) {
+    public static EtcdSettings of(EtcdCommand command, Path workingDirectory) {
         Map<String, SourcedValue<String>> set = new LinkedHashMap<>();
         command.environment().forEach((variable, value) -> {
             if (variable.startsWith("ETCD_")) {
@@ -105,8 +105,23 @@ public final class EtcdSettings {
                 .or(() -> Optional.ofNullable(DEFAULTS.get(name)).map(this::unset));
     }
 
+    /** The name of the variable that corresponds to a flag. */
+    public static String variable(String flag) {
+        return "ETCD_" + flag.toUpperCase(Locale.ROOT).replace('-', '_');
+    }
+
+    /** Whether a setting has a value other than by default. */
+    public boolean isSet(String name) {
+        return set.containsKey(name) && !set.get(name).value().isEmpty();
+    }
+
+    /** The directory of the write-ahead log. */
+    public SourcedValue<Path> walDirectory() {
+        return path("wal-dir").orElseGet(() -> dataDirectory().map(data -> data.resolve("member/wal")));
+    }
+
     /** The names of all settings that are set. */
-    Set<String> names() {
+    public Set<String> names() {
         return set.keySet();
     }
 
@@ -116,9 +131,10 @@ public final class EtcdSettings {
                 : new SourcedValue<>(value, hiddenBy + " may set it; etcd's default otherwise", false);
     }
 
-    boolean on(String name) {
+    /** Whether a boolean setting is true. */
+    public boolean on(String name) {
         return get(name)
-                .filter(found -> List.of("true", "1", "t", "yes", "on")
+                .filter(found -> List.of("true", "1", "t", "y", "yes", "on")
                         .contains(found.value().toLowerCase(Locale.ROOT)))
                 .isPresent();
     }
@@ -175,7 +191,7 @@ public final class EtcdSettings {
      * Whether this address stands for all addresses of the host that listens. A client that connects to it reaches its
      * own host.
      */
-    static boolean isWildcard(URI url) {
+    public static boolean isWildcard(URI url) {
         return WILDCARDS.contains(UrlHost.of(url));
     }
 }

@@ -185,7 +185,7 @@ public record LocalMember(
     public OptionalLong quotaBytes() {
         try {
             long set = settings.get("quota-backend-bytes")
-                    .map(found -> Long.parseLong(found.value().strip()))
+                    .map(found -> Long.decode(found.value().strip()))
                     .orElse(0L);
             return set < 0 ? OptionalLong.empty() : OptionalLong.of(set == 0 ? DEFAULT_QUOTA : set);
         } catch (NumberFormatException notUnderstood) {

@@ -7,6 +7,7 @@ import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.cluster.HealthObservation;
 import io.etcdagent.daemon.etcd.ClusterId;
+import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.MemberStatus;
 import io.etcdagent.daemon.gates.Gate.Finding;
@@ -19,6 +20,7 @@ import java.util.List;
 import java.util.Optional;
 import java.util.Set;
 import java.util.function.LongSupplier;
+import java.util.stream.Collectors;
 
 /**
  * What must hold before a member counts as back. These gates are checked repeatedly after its start. They remember two
@@ -30,11 +32,28 @@ public final class StartGates {
     /** The gate that only waits until the others have stayed open for long enough. */
     public static final String SETTLED = "settled";
 
+    private static final String SAME_MEMBERS = "same-members";
+    private static final String DATA_NOT_BEHIND = "data-not-behind";
+
+    /**
+     * What the cluster was like before the stop.
+     *
+     * @param members empty if they are not known, or if the operation changes them
+     * @param commitIndex 0 if it is not known
+     * @param allowLearner whether the member may come back as a learner; a replacement must end as a voter
+     */
+    public record Expectation(Set<MemberId> members, long commitIndex, boolean allowLearner) {
+
+        /** For a member that is new. */
+        public static final Expectation NEW_VOTER = new Expectation(Set.of(), 0, false);
+    }
+
     private static final Set<String> OVERRIDABLE = Set.of("no-alarm", SETTLED);
 
     private final ClusterId cluster;
     private final MemberId member;
     private final Optional<String> stoppedRun;
+    private final Expectation expectation;
     private final Duration settle;
     private final Set<String> overrides;
     private final ManualCommands manualCommands;
@@ -57,6 +76,7 @@ public final class StartGates {
             ClusterId cluster,
             MemberId member,
             Optional<String> stoppedRun,
+            Expectation expectation,
             Duration settle,
             Set<String> overrides,
             ManualCommands manualCommands,
@@ -64,6 +84,7 @@ public final class StartGates {
         this.cluster = cluster;
         this.member = member;
         this.stoppedRun = stoppedRun;
+        this.expectation = expectation;
         this.settle = settle;
         this.overrides = overrides;
         this.manualCommands = manualCommands;
@@ -89,11 +110,60 @@ public final class StartGates {
         results.add(result("same-member", sameMember(now.cluster())));
         results.add(result("local-linearizable-read", linearizableRead(now.cluster())));
         results.add(result("applied-caught-up", appliedCaughtUp(now.cluster())));
+        if (!expectation.members().isEmpty()) {
+            results.add(result(SAME_MEMBERS, sameMembers(now.cluster())));
+        }
+        if (expectation.commitIndex() > 0) {
+            results.add(result(DATA_NOT_BEHIND, dataNotBehind(now.cluster())));
+        }
         // NOSPACE concerns the whole cluster, and says nothing about this member. Waiting for its end would take
         // forever, because the alarm can only be cleared once no member is down on purpose.
         results.add(result("no-alarm", StopGates.noAlarm(now.cluster(), Set.of("NOSPACE"))));
         results.add(result(SETTLED, settled(results.stream().allMatch(GateView::passed))));
         return results;
+    }
+
+    /**
+     * Whether the member is up and has caught up, but the cluster is not the one that it left. Waiting does not change
+     * that.
+     */
+    public static boolean isMismatch(List<GateView> failed) {
+        List<String> names = failed.stream()
+                .map(GateView::name)
+                .filter(name -> !name.equals(SETTLED))
+                .toList();
+        return !names.isEmpty() && Set.of(SAME_MEMBERS, DATA_NOT_BEHIND).containsAll(names);
+    }
+
+    /** A member that was started with force-new-cluster has the same IDs as before, and is alone. */
+    private Finding sameMembers(ClusterView cluster) {
+        Set<MemberId> current = cluster.members().stream()
+                .flatMap(list -> list.members().stream())
+                .map(Member::id)
+                .collect(Collectors.toSet());
+        if (expectation.members().equals(current)) {
+            return open("The cluster has " + current.size() + " members.");
+        }
+        return closed(
+                "The members have changed from " + ids(expectation.members()) + " to " + ids(current) + ".",
+                "If nobody changed them, the cluster has split. On each host, run: etcd-agentctl diagnose");
+    }
+
+    private static List<String> ids(Set<MemberId> members) {
+        return members.stream().map(MemberId::hex).sorted().toList();
+    }
+
+    /** Catching up with the leader proves nothing if the member is the leader, or if all members were set back. */
+    private Finding dataNotBehind(ClusterView cluster) {
+        String remedy = "Run: etcd-agentctl diagnose";
+        if (cluster.rolledBack().containsKey(member)) {
+            return closed(cluster.label(member) + " " + cluster.rolledBack().get(member) + ".", remedy);
+        }
+        long applied =
+                cluster.status(member).map(MemberStatus::raftAppliedIndex).orElse(0L);
+        String evidence = "Applied index " + applied + "; the commit index before the stop was "
+                + expectation.commitIndex() + ".";
+        return applied >= expectation.commitIndex() ? open(evidence) : closed(evidence, remedy);
     }
 
     private GateView result(String gate, Finding finding) {
@@ -157,7 +227,7 @@ public final class StartGates {
         return "member " + member.hex() + " of cluster " + cluster.hex();
     }
 
-    /** The member serves linearizable reads, so it is connected to the quorum and takes part. A learner does not. */
+    /** The member serves linearizable reads, so it is connected to the quorum and takes part. A learner serves none; it is judged by its applied index. */
     private Finding linearizableRead(ClusterView seen) {
         Optional<MemberStatus> status = seen.status(member);
         if (status.isEmpty()) {
@@ -172,7 +242,9 @@ public final class StartGates {
                     whereToLook());
         }
         if (local.member().learner() || status.get().learner()) {
-            return closed(label + " is a learner, which does not serve linearizable reads.", whereToLook());
+            return expectation.allowLearner() && !status.get().leader().isNone()
+                    ? open(label + " is a learner, and follows the leader.")
+                    : closed(label + " is a learner, which does not serve linearizable reads.", whereToLook());
         }
         return local.healthy()
                 ? open("A linearizable read through " + label + " succeeded.")

@@ -5,6 +5,7 @@ import io.etcdagent.daemon.coordination.DisruptionRecord;
 import io.etcdagent.daemon.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.daemon.etcd.EtcdException;
 import io.etcdagent.daemon.gates.Gate;
+import io.etcdagent.daemon.gates.StartGates;
 import io.etcdagent.daemon.time.Deadline;
 import io.etcdagent.daemon.time.Pulse;
 import io.etcdagent.daemon.unit.BetweenSteps;
@@ -33,7 +34,8 @@ import org.slf4j.LoggerFactory;
  *   <li>The journal cannot be read: the member is brought back only if its record says that it should be running.
  *   <li>A recovery had changed nothing yet: what it had set up is removed.
  *   <li>An operator's step still runs: etcd is started when the step has ended.
- *   <li>This agent may have stopped etcd: it is started now. All later cases need the record, and so a quorum.
+ *   <li>This agent may have stopped etcd: it is started now. If that would do harm, it is held down until an operator
+ *       starts it. All later cases need the record, and so a quorum.
  *   <li>The journal says that the member must stay down: it stays down, or is brought back if it was never stopped. The
  *       same applies to a reboot lock until the host was rebooted.
  *   <li>Only the record says so: the member stays down, unless it is running and may never have been stopped.
@@ -111,10 +113,15 @@ final class CrashRecovery {
             return new PendingWork.Unfinished("the step " + step.get() + " of operation "
                     + running.get().operation() + " is still running; etcd is started when it ends");
         }
-        if (running.filter(entry -> entry.mayHaveStopped() && !entry.lastsUntilStart())
-                        .isPresent()
-                && !start(running.get())) {
-            return NOT_STARTED;
+        if (running.isPresent()
+                && running.get().mayHaveStopped()
+                && !running.get().lastsUntilStart()) {
+            Optional<PendingWork> down =
+                    startOrHoldDown(running.get(), node.map(LocalNode::label).orElse("This node's member"));
+            if (down.isPresent()) {
+                return down.get();
+            }
+            running = running.map(entry -> entry.withHeldDown(null));
         }
         if (node.isEmpty()) {
             return running.filter(JournalEntry::lastsUntilStart)
@@ -207,26 +214,64 @@ final class CrashRecovery {
      * this member is down. It is done even if etcd seems to be running, because a start cancels a stop that systemd has
      * not carried out yet. Nothing is cleared until a start succeeds, because that stop may still come.
      */
+    private Optional<PendingWork> startOrHoldDown(JournalEntry entry, String member) {
+        String cause = entry.heldDown();
+        // The operator may be in the middle of the repair, such as copying the data back, so a passing preflight is not
+        // enough.
+        if (cause != null && unitNow().filter(unit -> !unit.down()).isEmpty()) {
+            return Optional.of(holdDown(member, cause));
+        }
+        try {
+            deps.starter().start();
+            if (cause != null) {
+                deps.journal().writeIfPossible(entry.withHeldDown(null));
+            }
+            return Optional.empty();
+        } catch (HarmfulStartException e) {
+            deps.journal().writeIfPossible(entry.withHeldDown(e.getMessage()));
+            return Optional.of(holdDown(member, e.getMessage()));
+        } catch (UnitException e) {
+            log.error(
+                    "operation {} may have stopped etcd, and it could not be started: {}",
+                    entry.operation(),
+                    e.getMessage());
+            return Optional.of(NOT_STARTED);
+        }
+    }
+
+    private PendingWork holdDown(String member, String cause) {
+        timer.disarm();
+        return new PendingWork.StoppedOnPurpose(OperationRun.heldDownMessage(member, cause));
+    }
+
     private boolean start(JournalEntry because) {
         return start("operation " + because.operation() + " may have stopped etcd");
     }
 
+    /** Returns whether etcd is as it should be: started, or down because its start would do harm. */
     private boolean start(String because) {
         try {
-            deps.unit().start();
+            deps.starter().start();
             return true;
-        } catch (UnitException failure) {
-            log.error("{}, and it could not be started: {}", because, failure.getMessage());
+        } catch (HarmfulStartException e) {
+            log.error("{}, but it is not started. {}", because, e.getMessage());
+            return true;
+        } catch (UnitException e) {
+            log.error("{}, and it could not be started: {}", because, e.getMessage());
             return false;
         }
     }
 
     /**
-     * Cleans up after a recovery that had changed nothing. If it or an earlier operation may have stopped etcd, etcd is
-     * started first, because the quorum may need this member.
+     * Cleans up after a recovery that had changed nothing. If it may have stopped a running etcd, or an earlier operation
+     * did, etcd is started first, because the quorum may need this member.
      */
     private PendingWork cleanUpRecovery(JournalEntry recovery) {
-        Optional<JournalEntry> stopped = recovery.keepsDown() ? Optional.empty() : recovery.unfinished();
+        Optional<JournalEntry> stopped =
+                recovery.baselineOrNone().unitDown() ? Optional.ofNullable(recovery.earlier()) : recovery.unfinished();
+        // An earlier recovery decides about its own start when it is cleaned up in turn.
+        stopped = stopped.filter(
+                entry -> !recovery.keepsDown() && !entry.baselineOrNone().unitDown());
         if (stopped.isPresent() && !start(stopped.get())) {
             return NOT_STARTED;
         }
@@ -410,28 +455,30 @@ final class CrashRecovery {
     private PendingWork bringBack(Left left) throws JournalException, InterruptedException {
         MemberStart member = member(left);
         Deadline onePass = deps.time().after(ONE_PASS);
-        if (isOnlyDefragmented(left)) {
-            List<GateView> closed = member.awaitHealthy(onePass);
-            if (!closed.isEmpty()) {
-                return new PendingWork.NotBack(left.node().label()
-                        + " has not been healthy since it was to be defragmented (operation "
-                        + left.record().get().disruption().operation() + "): " + Gate.summary(closed)
-                        + "; its disruption record stays until it is; if etcd is down, this agent did not stop it and"
-                        + " does not start it; " + deps.unit().manualCommands().start());
-            }
-        } else {
+        boolean defragmented = isOnlyDefragmented(left);
+        if (!defragmented) {
             timer.begin();
-            List<GateView> closed = member.awaitBack(onePass);
-            if (!closed.isEmpty()) {
-                return new PendingWork.NotBack(left.node().label() + " is not healthy yet: " + Gate.summary(closed));
-            }
         }
-        return clear(left);
+        List<GateView> failed = defragmented ? member.awaitHealthy(onePass) : member.awaitBack(onePass);
+        if (failed.isEmpty()) {
+            return clear(left);
+        }
+        if (StartGates.isMismatch(failed)) {
+            log.error("{} is up, but failed its verification: {}", left.node().label(), Gate.summary(failed));
+            return clear(left, false);
+        }
+        return new PendingWork.NotBack(
+                defragmented
+                        ? left.node().label() + " has been unhealthy since its defragmentation began (operation "
+                                + left.record().get().disruption().operation() + "): " + Gate.summary(failed)
+                                + "; its disruption record stays until it is healthy; if an operator has stopped etcd, "
+                                + deps.unit().manualCommands().start()
+                        : left.node().label() + " is not healthy yet: " + Gate.summary(failed));
     }
 
     /**
-     * Whether only the record of a defragmentation is left. A defragmentation never stops etcd: if etcd is down,
-     * somebody else stopped it or it exited, and they or systemd start it. The record stays until the member is
+     * Whether only the record of a defragmentation is left. A defragmentation never stops etcd, so etcd is started
+     * only if it has crashed. The record stays until the member is
      * healthy, because etcd goes on defragmenting even if the agent dies.
      */
     private static boolean isOnlyDefragmented(Left left) {
@@ -447,6 +494,7 @@ final class CrashRecovery {
                 deps,
                 left.node(),
                 Optional.empty(),
+                left.running().map(MemberStart::expectation).orElse(new StartGates.Expectation(Set.of(), 0, true)),
                 Duration.ofMillis(left.running().map(JournalEntry::settleMillis).orElse(0L)),
                 Set.copyOf(left.running().map(JournalEntry::overrides).orElse(List.of())),
                 timer,
@@ -464,8 +512,16 @@ final class CrashRecovery {
                 });
     }
 
-    /** The record is removed even if the timer cannot be disarmed, because the record blocks all other members. */
     private PendingWork clear(Left left) throws JournalException {
+        return clear(left, true);
+    }
+
+    /**
+     * The record is removed even if the timer cannot be disarmed, because the record blocks all other members.
+     *
+     * @param verified false if the member came back to other members or with older data
+     */
+    private PendingWork clear(Left left, boolean verified) throws JournalException {
         timer.disarm();
         if (left.record().isPresent()) {
             try {
@@ -480,10 +536,10 @@ final class CrashRecovery {
         }
         if (left.running().isPresent()) {
             JournalEntry entry = left.running().get();
-            JournalEntry ended = wasRebooted(entry)
+            JournalEntry ended = wasRebooted(entry) && verified
                     ? entry.at(Phase.CLEAR).ended(OperationState.SUCCEEDED)
                     : (wasRestarted(entry) ? entry.at(Phase.START) : entry).ended(OperationState.FAILED);
-            deps.journal().write(ended);
+            deps.journal().write(verified ? ended : ended.withMismatch());
         }
         return new PendingWork.None();
     }

@@ -17,8 +17,8 @@ import org.slf4j.LoggerFactory;
 
 /**
  * Makes the local member rewrite its backend file without the free pages. etcd keeps running but does not answer
- * meanwhile, so the others must have a quorum without it. Nothing here stops or starts etcd, and no rescue timer is
- * armed: if etcd exits meanwhile, systemd takes care of it.
+ * meanwhile, so the others must have a quorum without it. Nothing here stops etcd, and no rescue timer is armed.
+ * An etcd that crashes meanwhile is started again.
  */
 final class DefragmentOperation extends Operation {
 
@@ -89,9 +89,8 @@ final class DefragmentOperation extends Operation {
                     (problem.isEmpty() ? "" : problem + "; ") + run.node().label()
                             + " was told to defragment, but is not healthy after "
                             + deps.verifyTimeout().toSeconds() + " s: " + Gate.summary(closed)
-                            + "; the disruption record stays until it is, so no other member is stopped; if etcd is"
-                            + " down, this agent did not stop it and does not start it; "
-                            + deps.unit().manualCommands().start() + "; see: etcd-agentctl health",
+                            + "; the disruption record stays until it is, so no other member is stopped; if an operator has stopped etcd, "
+                            + deps.unit().manualCommands().start() + "; see: etcd-agentctl diagnose",
                     closed);
         }
         Outcome outcome = new Outcome(before.dbSize(), sizeAfter(), problem);

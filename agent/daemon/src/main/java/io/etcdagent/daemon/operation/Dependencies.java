@@ -10,6 +10,7 @@ import io.etcdagent.daemon.etcd.EtcdConnection;
 import io.etcdagent.daemon.etcd.EtcdConnections;
 import io.etcdagent.daemon.etcd.EtcdFailover;
 import io.etcdagent.daemon.gates.ConfiguredMember;
+import io.etcdagent.daemon.preflight.PreflightReport;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.daemon.unit.BetweenSteps;
 import io.etcdagent.daemon.unit.EtcdUnit;
@@ -26,6 +27,7 @@ import java.util.function.Supplier;
  * Everything that operations and rollouts use. They wait, and reach the world outside of this process, only through
  * these objects, so that a test can run them with its own clock and cluster.
  *
+ * @param preflight checks etcd's next start at each call
  * @param steps the operator's own steps while etcd is down
  * @param boot identifies the current boot of this host
  * @param freshLook checks the unit and the members at each call
@@ -37,6 +39,7 @@ import java.util.function.Supplier;
  */
 public record Dependencies(
         EtcdUnit unit,
+        Supplier<PreflightReport> preflight,
         BetweenSteps steps,
         Boot boot,
         Supplier<HealthObservation> freshLook,
@@ -72,6 +75,10 @@ public record Dependencies(
             OtherClusters clusters,
             OptionalLong quota,
             String scratchKey) {}
+
+    EtcdStarter starter() {
+        return new EtcdStarter(unit, preflight, journal);
+    }
 
     public GateCheck gates() {
         return new GateCheck(this);

@@ -9,6 +9,7 @@ import io.etcdagent.daemon.coordination.RestartLock;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.MemberStatus;
 import io.etcdagent.daemon.gates.Gate;
+import io.etcdagent.daemon.gates.NextStartGate;
 import io.etcdagent.daemon.gates.NospaceGates;
 import io.etcdagent.daemon.gates.RebuildGates;
 import io.etcdagent.daemon.gates.RecoverGates;
@@ -24,6 +25,7 @@ import io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 import java.util.Set;
@@ -47,9 +49,7 @@ public record GateCheck(Dependencies deps) {
     /** Refuses what is never possible, regardless of what the node is doing. May call systemd, which can take long. */
     void refuseIfImpossible(OperationRequest request) throws RequestRefused {
         OperationKind kind = request.kind();
-        if (kind == OperationKind.START && request.dryRun()) {
-            throw unsupported("a start has no gates, so there is nothing to check in a dry run");
-        }
+
         Set<String> soft = overridable(kind);
         for (String name : overrides(request)) {
             if (!soft.contains(name)) {
@@ -163,7 +163,7 @@ public record GateCheck(Dependencies deps) {
             LockState lockState,
             RecordState recordState,
             Optional<MemberId> expected) {
-        return Gate.check(
+        List<GateView> gates = new ArrayList<>(Gate.check(
                 StopGates.GATES,
                 new StopGates.Situation(
                         seen,
@@ -173,7 +173,11 @@ public record GateCheck(Dependencies deps) {
                         expected,
                         request.allowOutage(),
                         deps.unit().manualCommands()),
-                overrides(request));
+                overrides(request)));
+        if (request.kind() == OperationKind.RESTART || request.kind() == OperationKind.REBOOT_LOCK) {
+            gates.add(NextStartGate.beforeRestart(deps.preflight().get()));
+        }
+        return gates;
     }
 
     private List<GateView> recoverGates(

@@ -3,13 +3,21 @@ package io.etcdagent.daemon.operation;
 import io.etcdagent.daemon.cluster.UnitHistory.OwnOperation;
 import io.etcdagent.daemon.coordination.CoordinationException;
 import io.etcdagent.daemon.coordination.VersionedJson;
+import io.etcdagent.daemon.preflight.PreflightFinding.Kind;
+import io.etcdagent.daemon.preflight.PreflightReport;
 import io.etcdagent.daemon.storage.AtomicFile;
+import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.OperationState;
 import java.io.IOException;
 import java.util.Optional;
+import java.util.Set;
 import org.slf4j.LoggerFactory;
 
 /** Records on this node's disk what the agent is about to do, before it does it. */
 public interface Journal {
+
+    /** The name of its file in the state directory. */
+    String FILE_NAME = "operation.json";
 
     /** The last entry. A journal that cannot be understood is an error: guessing could leave a member down. */
     Optional<JournalEntry> read() throws JournalException;
@@ -27,6 +35,21 @@ public interface Journal {
             LoggerFactory.getLogger(Journal.class).debug("{}", unknown.getMessage());
             return Optional.empty();
         }
+    }
+
+    /** The report without the findings that a running recovery or rebuild has caused deliberately. */
+    default PreflightReport excuse(PreflightReport report) {
+        Optional<OwnOperation> last = report.findings().isEmpty() ? Optional.empty() : lastOperation();
+        if (last.isEmpty()
+                || last.get().state() != OperationState.RUNNING
+                || !last.get().kind().replacesMember(last.get().phase())) {
+            return report;
+        }
+        // The new data has new IDs. A rebuilt cluster has no other member, and may come from a backup of any version.
+        return report.without(
+                last.get().kind() == OperationKind.REBUILD
+                        ? Set.of(Kind.WRONG_DATA, Kind.VERSION_SKEW)
+                        : Set.of(Kind.WRONG_DATA));
     }
 
     /** Writes the entry and returns when it has reached the disk. */

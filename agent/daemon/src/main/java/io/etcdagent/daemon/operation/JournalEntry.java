@@ -1,6 +1,8 @@
 package io.etcdagent.daemon.operation;
 
 import io.avaje.jsonb.Json;
+import io.etcdagent.daemon.cluster.ClusterView;
+import io.etcdagent.daemon.unit.UnitState;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationState;
@@ -21,6 +23,9 @@ import org.jspecify.annotations.Nullable;
  * @param replacement the plan of a recovery that is past its point of no return
  * @param earlier an unfinished operation on this member, from before this one. It continues if this one ends without
  *     having changed anything. Only a recovery or a rebuild begins beside an unfinished operation
+ * @param baseline null until it is known
+ * @param heldDown why etcd was not started after the stop, and stays down until an operator starts it; null normally
+ * @param mismatch whether crash recovery found other members or older data than in the baseline
  */
 @Json
 public record JournalEntry(
@@ -39,7 +44,35 @@ public record JournalEntry(
         String requestedBy,
         String startedAt,
         @Nullable ReplacementPlan replacement,
-        @Nullable JournalEntry earlier) {
+        @Nullable JournalEntry earlier,
+        @Nullable Baseline baseline,
+        @Nullable String heldDown,
+        boolean mismatch) {
+
+    /**
+     * The state before the stop, which an undo restores and a verification compares with.
+     *
+     * @param unitDown whether etcd was neither running nor about to be restarted by systemd
+     * @param members the IDs of all members; empty if they were not known
+     * @param commitIndex the highest commit index that a member reported; 0 if none did
+     */
+    @Json
+    public record Baseline(boolean unitDown, List<String> members, long commitIndex) {
+
+        static final Baseline NONE = new Baseline(false, List.of(), 0);
+
+        Baseline withUnit(UnitState unit) {
+            return new Baseline(unit.down(), members, commitIndex);
+        }
+
+        Baseline withCluster(ClusterView cluster) {
+            List<String> ids = cluster.members().stream()
+                    .flatMap(list -> list.members().stream())
+                    .map(member -> member.id().hex())
+                    .toList();
+            return new Baseline(unitDown, ids, Math.max(commitIndex, cluster.newestEntry()));
+        }
+    }
 
     /** The entry of an operation that is about to begin. */
     static JournalEntry of(
@@ -65,7 +98,10 @@ public record JournalEntry(
                 requestedBy,
                 startedAt,
                 null,
-                null);
+                null,
+                null,
+                null,
+                false);
     }
 
     JournalEntry at(Phase next) {
@@ -74,6 +110,23 @@ public record JournalEntry(
 
     JournalEntry before(Optional<String> invocation) {
         return with(state, phase, invocation.orElse(null), replacement, null);
+    }
+
+    JournalEntry withBaseline(Baseline newBaseline) {
+        return with(newBaseline, heldDown, mismatch);
+    }
+
+    Baseline baselineOrNone() {
+        return Objects.requireNonNullElse(baseline, Baseline.NONE);
+    }
+
+    /** @param cause why etcd must stay down; null once it may be started again */
+    JournalEntry withHeldDown(@Nullable String cause) {
+        return with(baseline, cause, mismatch);
+    }
+
+    JournalEntry withMismatch() {
+        return with(baseline, heldDown, true);
     }
 
     JournalEntry replacing(ReplacementPlan plan) {
@@ -91,6 +144,11 @@ public record JournalEntry(
     /** The entry to write if this operation ends without having changed anything. */
     JournalEntry undone(OperationState end) {
         return earlier == null ? ended(end) : earlier;
+    }
+
+    /** Whether the member did not come back as the operation intended, which must stop a rollout. */
+    public boolean failedVerification() {
+        return mismatch || heldDown != null;
     }
 
     boolean reboots() {
@@ -121,11 +179,14 @@ public record JournalEntry(
         return running() && kind.lastsUntilStart(phase);
     }
 
-    /** Whether an explicit stop keeps etcd down. A recovery that has changed nothing yet does not end that. */
+    /**
+     * Whether etcd must stay down: after an explicit stop, or because its start would do harm. A recovery that has changed
+     * nothing yet does not end that.
+     */
     boolean keepsDown() {
         return abandonedRecovery()
                 ? earlier != null && earlier.keepsDown()
-                : lastsUntilStart() && kind == OperationKind.STOP;
+                : (lastsUntilStart() && kind == OperationKind.STOP) || (running() && heldDown != null);
     }
 
     /** Whether a recovery or a rebuild is past its point of no return. */
@@ -160,6 +221,32 @@ public record JournalEntry(
                 requestedBy,
                 startedAt,
                 newReplacement,
-                newEarlier);
+                newEarlier,
+                baseline,
+                heldDown,
+                mismatch);
+    }
+
+    private JournalEntry with(@Nullable Baseline newBaseline, @Nullable String newHeldDown, boolean newMismatch) {
+        return new JournalEntry(
+                operation,
+                kind,
+                state,
+                phase,
+                clusterId,
+                memberId,
+                invocationBefore,
+                boot,
+                settleMillis,
+                overrides,
+                between,
+                reason,
+                requestedBy,
+                startedAt,
+                replacement,
+                earlier,
+                newBaseline,
+                newHeldDown,
+                newMismatch);
     }
 }

@@ -1,5 +1,7 @@
 package io.etcdagent.daemon.operation;
 
+import io.etcdagent.daemon.cluster.HealthObservation;
+import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.gates.Gate;
 import io.etcdagent.daemon.gates.StartGates;
 import io.etcdagent.daemon.operation.Operation.Result;
@@ -16,6 +18,8 @@ import java.util.Collections;
 import java.util.List;
 import java.util.Optional;
 import java.util.Set;
+import java.util.function.Predicate;
+import java.util.stream.Collectors;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -33,6 +37,12 @@ final class MemberStart {
     private static final Duration SHORTEST_PAUSE = Duration.ofMillis(50);
 
     private static final Duration LONGEST_PAUSE = Duration.ofSeconds(1);
+
+    /** How long etcd must keep exiting before that is reported: long enough for a second attempt. */
+    private static final Duration FAILURE_TIMEOUT = START_AGAIN.plusSeconds(3);
+
+    /** How long a mismatch must last before it is reported: the status of a member may be older than its read. */
+    private static final Duration MISMATCH_TIMEOUT = Duration.ofSeconds(2);
 
     private static final Set<ActiveState> RUNNING =
             Set.of(ActiveState.ACTIVE, ActiveState.ACTIVATING, ActiveState.RELOADING);
@@ -54,6 +64,12 @@ final class MemberStart {
     private Optional<Deadline> nextStart = Optional.empty();
     private boolean startRefused;
 
+    /** Why the last attempt did not start etcd, if that would have done harm. */
+    private Optional<HarmfulStartException> harm = Optional.empty();
+
+    private Optional<Deadline> failureDeadline = Optional.empty();
+    private Optional<Deadline> mismatchDeadline = Optional.empty();
+
     /**
      * Does nothing yet.
      *
@@ -64,6 +80,7 @@ final class MemberStart {
             Dependencies deps,
             LocalNode node,
             Optional<String> stoppedRun,
+            StartGates.Expectation expectation,
             Duration settle,
             Set<String> overrides,
             RescueTimerRenewal timer,
@@ -73,6 +90,7 @@ final class MemberStart {
                 node.cluster(),
                 node.member(),
                 stoppedRun,
+                expectation,
                 settle,
                 overrides,
                 deps.unit().manualCommands(),
@@ -88,15 +106,27 @@ final class MemberStart {
                 run.deps(),
                 run.node(),
                 Optional.ofNullable(entry.invocationBefore()),
+                expectation(entry),
                 Duration.ofMillis(entry.settleMillis()),
                 Set.copyOf(entry.overrides()),
                 run.timerRenewal(),
                 run.events());
     }
 
+    static StartGates.Expectation expectation(JournalEntry entry) {
+        JournalEntry.Baseline baseline = entry.baselineOrNone();
+        return entry.kind().makesNewMember()
+                ? StartGates.Expectation.NEW_VOTER
+                : new StartGates.Expectation(
+                        baseline.members().stream().map(MemberId::parse).collect(Collectors.toSet()),
+                        baseline.commitIndex(),
+                        true);
+    }
+
     /**
      * Brings back a member that was stopped: starts it, waits for the start gates, and only then removes its record.
-     * There is no way back: whatever fails, etcd is started, and the record stays until the start gates are open.
+     * There is no way back: whatever fails, etcd is started unless that would do harm, and the record stays until the
+     * member is up.
      *
      * @param problem what has gone wrong so far, for which the operation counts as failed; empty if nothing has
      */
@@ -106,23 +136,38 @@ final class MemberStart {
         MemberStart member = of(run);
         // First, so that nothing slow comes between the stop and the start.
         member.startUnlessRunning();
+        if (member.harm.isPresent()) {
+            return run.holdDown(member.harm.get(), problem);
+        }
         // A stop does not arm the rescue timer. From now on etcd must run, whatever happens to this agent.
         run.timerRenewal().begin();
         run.goOn(Phase.START, "starting etcd");
         run.goOn(Phase.VERIFY, "waiting for the start gates");
-        List<GateView> closed = member.awaitBack(deps.time().after(deps.verifyTimeout()));
+        List<GateView> failed =
+                member.await(deps.time().after(deps.verifyTimeout()), member::keepStarted, member::keepsExiting);
+        if (member.harm.isPresent()) {
+            return run.holdDown(member.harm.get(), problem);
+        }
         String label = run.node().label();
-        if (!closed.isEmpty()) {
+        String prefix = problem.isEmpty() ? "" : problem + "; ";
+        String started = kind == OperationKind.START ? " started" : " restarted";
+        if (!failed.isEmpty() && !StartGates.isMismatch(failed)) {
             return Result.unfinished(
-                    (problem.isEmpty() ? "" : problem + "; ") + label
-                            + (kind == OperationKind.START ? " was started" : " was restarted")
-                            + ", but is not healthy after "
-                            + deps.verifyTimeout().toSeconds() + " s: "
-                            + Gate.summary(closed)
-                            + "; the disruption record stays, so no other member is stopped; this agent and its rescue"
-                            + " timer keep starting etcd until it is healthy; to work on it by hand: systemctl stop"
-                            + " etcd-agent etcd-agent-rescue.timer; see: etcd-agentctl health",
-                    closed);
+                    prefix + label + " was" + started + ", but is not healthy. " + cause(deps, failed)
+                            + " The agent keeps starting etcd, and no other member is stopped meanwhile. To work on it by hand: systemctl stop etcd-agent etcd-agent-rescue.timer",
+                    failed);
+        }
+        Result result;
+        if (!failed.isEmpty()) {
+            // The record would block the others forever, and their own gates see what is wrong with the cluster.
+            result = Result.of(
+                    OperationState.FAILED,
+                    prefix + label + " was" + started + ", but failed its verification: " + Gate.summary(failed),
+                    failed);
+        } else if (problem.isEmpty()) {
+            result = Result.of(OperationState.SUCCEEDED, label + started + " and verified");
+        } else {
+            result = Result.of(OperationState.FAILED, prefix + label + " is healthy again");
         }
         return run.finish(
                 "removing the rescue timer and the disruption record",
@@ -130,11 +175,32 @@ final class MemberStart {
                     deps.unit().rescueTimer().disarm();
                     run.removeRecord();
                 },
-                problem.isEmpty()
-                        ? Result.of(
-                                OperationState.SUCCEEDED,
-                                label + (kind == OperationKind.START ? " started" : " restarted") + " and verified")
-                        : Result.of(OperationState.FAILED, problem + "; " + label + " is healthy again"));
+                result);
+    }
+
+    /** The diagnosis of a member that is not back, or else the gates that it fails, in full sentences. */
+    private static String cause(Dependencies deps, List<GateView> failed) {
+        return deps.repairs().diagnosis().apply(deps.freshLook().get()).findings().stream()
+                .findFirst()
+                .map(finding -> "Diagnosis " + finding.id() + ": " + finding.diagnosis()
+                        + (finding.evidence() == null ? "" : " etcd logged: " + finding.evidence() + ".")
+                        + " For the next steps, run: etcd-agentctl diagnose.")
+                .orElseGet(() -> "It fails " + Gate.summary(failed) + ".");
+    }
+
+    /** Whether etcd has exited again, some time after it was first found to be down. */
+    private boolean keepsExiting(HealthObservation observation) {
+        if (harm.isPresent()) {
+            return true;
+        }
+        boolean exited = observation
+                .unit()
+                .filter(unit -> unit.down() || unit.endedByItself() || (unit.restarts() > 1 && !unit.active()))
+                .isPresent();
+        if (exited && failureDeadline.isEmpty()) {
+            failureDeadline = Optional.of(deps.time().after(FAILURE_TIMEOUT));
+        }
+        return exited && failureDeadline.get().passed();
     }
 
     /**
@@ -142,13 +208,20 @@ final class MemberStart {
      * down. A failure is reported, and the start is tried again later.
      */
     void startUnlessRunning() {
-        if (nextStart.filter(due -> !due.passed()).isPresent() || seenRunning()) {
+        if (nextStart.filter(due -> !due.passed()).isPresent()) {
+            return;
+        }
+        harm = Optional.empty();
+        if (seenRunning()) {
             return;
         }
         nextStart = Optional.of(deps.time().after(START_AGAIN));
         try {
-            deps.unit().start();
+            deps.starter().start();
             startRefused = false;
+        } catch (HarmfulStartException e) {
+            harm = Optional.of(e);
+            listener.say("etcd was not started. " + e.getMessage());
         } catch (UnitException failure) {
             startRefused = true;
             listener.say("etcd could not be started; trying again every " + START_AGAIN.toSeconds() + " s: "
@@ -168,7 +241,9 @@ final class MemberStart {
     /** Keeps etcd running. Must be called repeatedly until the member is back. */
     void keepStarted() {
         startUnlessRunning();
-        if (!startRefused) {
+        if (harm.isPresent()) {
+            timer.undo();
+        } else if (!startRefused) {
             // An agent that cannot start etcd itself must let the timer elapse.
             timer.begin();
             timer.renew();
@@ -182,22 +257,46 @@ final class MemberStart {
      * @return the gates that were closed at the last look; empty when the member is back
      */
     List<GateView> awaitBack(Deadline deadline) throws InterruptedException {
-        return await(deadline, this::keepStarted);
+        return await(deadline, this::keepStarted, observation -> false);
     }
 
-    /** Like {@link #awaitBack}, but for a member that was never stopped: does not start etcd. */
+    /**
+     * Like {@link #awaitBack}, but for a member that was never stopped: starts etcd only if it has crashed, as it does when
+     * a defragmentation fills the disk. If it is merely inactive, an operator has stopped it.
+     */
     List<GateView> awaitHealthy(Deadline deadline) throws InterruptedException {
-        return await(deadline, () -> {});
+        return await(
+                deadline,
+                () -> {
+                    if (hasCrashed()) {
+                        startUnlessRunning();
+                    }
+                },
+                observation -> false);
     }
 
-    private List<GateView> await(Deadline deadline, Runnable beforeEachLook) throws InterruptedException {
+    private boolean hasCrashed() {
+        try {
+            return deps.unit().state().activeState() == ActiveState.FAILED;
+        } catch (UnitException e) {
+            return false;
+        }
+    }
+
+    private List<GateView> await(Deadline deadline, Runnable beforeEachLook, Predicate<HealthObservation> isFailure)
+            throws InterruptedException {
         long begun = deps.time().nanos();
         while (true) {
             beforeEachLook.run();
-            List<GateView> closed =
-                    Gate.closedAmong(gates.check(deps.freshLook().get()));
+            HealthObservation observation = deps.freshLook().get();
+            List<GateView> closed = Gate.closedAmong(gates.check(observation));
             boolean settles = Gate.joinedNames(closed).equals(StartGates.SETTLED);
-            if (closed.isEmpty() || (deadline.passed() && !settles)) {
+            boolean mismatch = StartGates.isMismatch(closed);
+            mismatchDeadline = mismatch
+                    ? mismatchDeadline.or(() -> Optional.of(deps.time().after(MISMATCH_TIMEOUT)))
+                    : Optional.empty();
+            boolean isOver = mismatch ? mismatchDeadline.orElseThrow().passed() : deadline.passed() && !settles;
+            if (closed.isEmpty() || isOver || isFailure.test(observation)) {
                 return closed;
             }
             listener.waitingFor(closed);

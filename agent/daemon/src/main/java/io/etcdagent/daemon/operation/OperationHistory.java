@@ -197,6 +197,13 @@ public final class OperationHistory implements AutoCloseable {
                             + operation.id());
         }
         JournalEntry last = entry.get();
+        if (last.failedVerification()) {
+            return Result.of(
+                    OperationState.FAILED,
+                    last.running()
+                            ? pending.words()
+                            : "the member came back to other members or with older data than it left; run: etcd-agentctl diagnose");
+        }
         if (last.running()) {
             return last.kind().lastsUntilStart() && pending instanceof PendingWork.StoppedOnPurpose stopped
                     ? Result.of(OperationState.SUCCEEDED, stopped.words())

@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.operation;
 
+import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.coordination.CoordinationException;
 import io.etcdagent.daemon.coordination.DisruptionRecord;
 import io.etcdagent.daemon.coordination.DisruptionRecord.Disruption;
@@ -11,12 +12,14 @@ import io.etcdagent.daemon.operation.Operation.NotStopped;
 import io.etcdagent.daemon.operation.Operation.Result;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.daemon.unit.UnitException;
+import io.etcdagent.daemon.unit.UnitState;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.Phase;
 import java.time.Duration;
 import java.time.Instant;
 import java.time.temporal.ChronoUnit;
+import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.FutureTask;
@@ -256,6 +259,10 @@ final class OperationRun {
         if (isCancelled()) {
             throw NotStopped.cancelled(this);
         }
+        if (request.kind().makesNewMember() && phase.compareTo(Phase.STOP) <= 0) {
+            // Unlike a restart, these begin on a member that may be down, and must leave it so if they are undone.
+            entry = entry.withBaseline(entry.baselineOrNone().withUnit(unitState()));
+        }
         entry = entry.at(phase);
         try {
             deps.journal().write(withEarlier());
@@ -309,11 +316,49 @@ final class OperationRun {
 
     /** Remembers which run of etcd is to be stopped; saved with the next phase. */
     void rememberInvocation() throws NotStopped {
+        entry = entry.before(unitState().invocation());
+    }
+
+    private UnitState unitState() throws NotStopped {
         try {
-            entry = entry.before(deps.unit().state().invocation());
-        } catch (UnitException failure) {
-            throw NotStopped.failed(failure.getMessage() + "; " + nothingDone());
+            return deps.unit().state();
+        } catch (UnitException e) {
+            throw NotStopped.failed(e.getMessage() + "; " + nothingDone());
         }
+    }
+
+    /** Records the members and the commit index that the verification must find again; saved with the next phase. */
+    void recordBaseline(ClusterView cluster) {
+        entry = entry.withBaseline(entry.baselineOrNone().withCluster(cluster));
+    }
+
+    /** Like {@link #recordBaseline}, for a start: the stop that it ends may have seen a higher commit index. */
+    void inheritBaseline(ClusterView cluster) {
+        try {
+            deps.journal()
+                    .read()
+                    .filter(stop -> stop.running() && stop.clusterId().equals(entry.clusterId()))
+                    .ifPresent(stop -> entry = entry.withBaseline(stop.baselineOrNone()));
+        } catch (JournalException e) {
+            log.warn("{}", e.getMessage());
+        }
+        recordBaseline(cluster);
+    }
+
+    /** Ends the operation with etcd down, because its start would do harm. The record stays. */
+    Result holdDown(HarmfulStartException cause, String problem) {
+        entry = entry.at(Phase.START).withHeldDown(cause.getMessage());
+        deps.journal().writeIfPossible(entry);
+        timerRenewal.disarm();
+        advanceRecord(Phase.START);
+        return Result.unfinished(
+                (problem.isEmpty() ? "" : problem + "; ") + heldDownMessage(node.label(), cause.getMessage()),
+                List.of(cause.gate()));
+    }
+
+    static String heldDownMessage(String member, String cause) {
+        return member + " was not started and stays down, and no other member is stopped meanwhile. " + cause
+                + ". Then run: etcd-agentctl start";
     }
 
     // ---- the disruption record ----
@@ -395,11 +440,12 @@ final class OperationRun {
     }
 
     /**
-     * Whether an explicit stop kept the member down when this operation began, according to the journal or to the
-     * record.
+     * Whether the member was down when this operation began, or an explicit stop kept it down according to the journal
+     * or to the record. Then neither an undo nor the rescue timer may start it.
      */
     boolean wasKeptDown() {
-        return earlier.filter(JournalEntry::keepsDown).isPresent()
+        return entry.baselineOrNone().unitDown()
+                || earlier.filter(JournalEntry::keepsDown).isPresent()
                 || record.map(DisruptionRecord.Standing::disruption)
                         .filter(Disruption::keepsDown)
                         .isPresent();
@@ -459,11 +505,13 @@ final class OperationRun {
         return result;
     }
 
-    /** Like {@link #undo}, for a replacement: starts etcd again, unless an earlier stop keeps it down. */
+    /** Like {@link #undo}, for a replacement: starts etcd again if it was running before. */
     Result undoReplacement(NotStopped reason) {
         if (entry.mayHaveStopped() && !wasKeptDown()) {
             try {
-                deps.unit().start();
+                deps.starter().start();
+            } catch (HarmfulStartException e) {
+                say("etcd was not started again. " + e.getMessage());
             } catch (UnitException failure) {
                 // systemd may still stop it. Crash recovery undoes the rest once a start is accepted.
                 return reason.result().butLeft("etcd could not be started again yet: " + failure.getMessage());

@@ -458,7 +458,10 @@ public final class Operations implements AutoRecovery.Requests, AutoCloseable {
             replaceAgain = result.unfinished() && request.kind().makesNewMember()
                     ? Optional.of(time.after(REPLACE_AGAIN))
                     : Optional.empty();
-            if (result.unfinished()) {
+            if (operation.run.entry().heldDown() != null) {
+                // Before the caller gets the result, so that the start that it advises is accepted.
+                finishPendingWork();
+            } else if (result.unfinished()) {
                 found(new PendingWork.Unfinished(
                         "operation " + operation.run.id() + " is not finished: " + result.message()));
             } else if (result.state() == OperationState.SUCCEEDED && changesWhatIsPending(request)) {
@@ -633,7 +636,7 @@ public final class Operations implements AutoRecovery.Requests, AutoCloseable {
                 && onlyForward
                 && wantsEtcdUp(running.orElseThrow().view())) {
             try {
-                deps.unit().start();
+                deps.starter().startOrFail();
                 log.warn("this agent exits in the middle of an operation; etcd was told to start, and the agent"
                         + " verifies that when it starts again");
             } catch (UnitException failure) {

@@ -34,6 +34,7 @@ public sealed interface PendingWork {
      */
     record NotBack(String words) implements PendingWork {}
 
-    /** An explicit stop keeps the member down, or a reboot may; only a start, a recovery or a rebuild is accepted. */
+    /** An explicit stop or a harmful start keeps the member down, or a reboot may; only a start, a recovery or a rebuild is
+     * accepted. */
     record StoppedOnPurpose(String words) implements PendingWork {}
 }

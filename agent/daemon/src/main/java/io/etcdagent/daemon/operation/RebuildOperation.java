@@ -202,7 +202,7 @@ final class RebuildOperation extends Operation {
             run.timerRenewal().arm();
             run.goOnOnceWritten(Phase.START, "starting etcd as the only member of a new cluster");
         }
-        deps.unit().start();
+        deps.starter().startOrFail();
         // Only after the start: an agent that cannot start etcd must let the timer elapse.
         run.timerRenewal().begin();
         Deadline deadline = deps.time().after(deps.verifyTimeout());

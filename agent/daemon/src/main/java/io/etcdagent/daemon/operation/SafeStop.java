@@ -148,6 +148,7 @@ final class SafeStop {
     void transferLeadership() throws NotStopped, InterruptedException {
         run.begin(Phase.HAND_OVER, "making sure that another member leads");
         ClusterView cluster = deps.cluster();
+        run.recordBaseline(cluster);
         LocalNode node = run.node();
         boolean leads =
                 cluster.of(node.member()).filter(MemberObservation::leads).isPresent();
@@ -332,7 +333,7 @@ final class SafeStop {
      */
     private boolean takeBackStop() {
         try {
-            deps.unit().start();
+            deps.starter().startOrFail();
             UnitState state = deps.unit().state();
             return state.active()
                     && state.invocation().equals(Optional.ofNullable(run.entry().invocationBefore()));

@@ -1,14 +1,20 @@
 package io.etcdagent.daemon.operation;
 
 import io.etcdagent.daemon.coordination.CoordinationException;
+import io.etcdagent.daemon.gates.Gate;
+import io.etcdagent.daemon.gates.NextStartGate;
+import io.etcdagent.daemon.unit.UnitException;
+import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.Phase;
+import java.util.List;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Ends a {@link StopOperation}: starts etcd, verifies it, then removes the record. Starting a member harms nobody, so
- * there is no gate before it, and it works without a quorum, which may be missing just because this member is down. It
- * cannot be cancelled, because then the member would stay down.
+ * Ends a {@link StopOperation}: starts etcd, verifies it, then removes the record. Its only gate is the preflight. It
+ * works without a quorum, which may be missing just because this member is down. It cannot be cancelled, because then
+ * the member would stay down.
  */
 final class StartOperation extends Operation {
 
@@ -20,15 +26,45 @@ final class StartOperation extends Operation {
 
     @Override
     Result run() throws InterruptedException {
+        run.inheritBaseline(deps.cluster());
+        GateView gate = gate();
+        if (!gate.passed()) {
+            return Result.of(
+                    OperationState.REFUSED,
+                    run.nothingDone() + ": blocked by " + Gate.summary(List.of(gate)),
+                    List.of(gate));
+        }
         try {
             // This finds any record of this member, regardless of who stopped it.
             run.findRecord();
-        } catch (CoordinationException unknown) {
-            log.warn("starting etcd although the disruption record cannot be read: {}", unknown.getMessage());
+        } catch (CoordinationException e) {
+            log.warn("starting etcd although the disruption record cannot be read: {}", e.getMessage());
         }
         // Written before the start: if the agent dies in between, its next process brings etcd up instead of keeping it
         // down.
         run.goOn(Phase.START, "starting etcd");
         return MemberStart.bringBack(run, "");
+    }
+
+    @Override
+    Result dryRun() {
+        run.events().enter(Phase.CHECK, "checking the gates for a dry run");
+        return endOfDryRun(List.of(gate()));
+    }
+
+    private GateView gate() {
+        GateView gate = NextStartGate.beforeStart(deps.starter().check());
+        // An etcd that is running already is only verified, whatever its next start would do.
+        return !gate.passed() && isActive()
+                ? new GateView(gate.name(), true, true, "etcd is running already.", null, false)
+                : gate;
+    }
+
+    private boolean isActive() {
+        try {
+            return deps.unit().state().active();
+        } catch (UnitException e) {
+            return false;
+        }
     }
 }

@@ -21,6 +21,12 @@ final class StopOperation extends Operation {
         try {
             stop.joinQueue();
             stop.awaitGates();
+            // A stop is how such problems get repaired, so they do not prevent it.
+            deps.preflight()
+                    .get()
+                    .restartBlockers()
+                    .forEach(finding -> run.say(
+                            "warning: " + finding.message() + " Before you start etcd again: " + finding.remedy()));
             stop.transferLeadership();
             run.rememberInvocation();
             stop.writeRecord();

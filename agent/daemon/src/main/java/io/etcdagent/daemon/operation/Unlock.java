@@ -101,7 +101,7 @@ public record Unlock(Dependencies deps, Operations operations) {
             }
             try {
                 // systemd may still have a stop in its queue; a start takes that back.
-                deps.unit().start();
+                deps.starter().startOrFail();
             } catch (UnitException failure) {
                 throw refused("it is not known whether " + label
                         + " is about to be stopped, because its unit cannot be started: " + failure.getMessage());

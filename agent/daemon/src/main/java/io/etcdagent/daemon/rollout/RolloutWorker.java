@@ -8,6 +8,8 @@ import io.etcdagent.daemon.etcd.EtcdException;
 import io.etcdagent.daemon.etcd.EtcdVersion;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.operation.Dependencies;
+import io.etcdagent.daemon.operation.JournalEntry;
+import io.etcdagent.daemon.operation.JournalException;
 import io.etcdagent.daemon.operation.OperationEvents;
 import io.etcdagent.daemon.operation.Operations;
 import io.etcdagent.daemon.operation.RequestRefused;
@@ -392,11 +394,29 @@ final class RolloutWorker {
                     Rollout.label(own)
                             + " was restarted, and so was its agent, so the result of the step " + step
                             + " is not known; see: etcd-agentctl operations; journalctl -u 'etcd-agent-between@*'");
+        } else if (restart.isPresent() && failedVerification()) {
+            report(
+                    seen,
+                    own,
+                    RolloutMemberState.FAILED,
+                    Rollout.label(own)
+                            + " was restarted, but failed its verification; on its host, run: etcd-agentctl diagnose");
         } else if (restart.isPresent()) {
             report(seen, own, RolloutMemberState.SUCCEEDED, Rollout.label(own) + " restarted and verified");
         } else {
             // The member gets another turn, and the gates are checked again.
             report(seen, own, RolloutMemberState.PENDING, "its turn was interrupted before its result was known");
+        }
+    }
+
+    private boolean failedVerification() {
+        try {
+            return deps.journal()
+                    .read()
+                    .filter(JournalEntry::failedVerification)
+                    .isPresent();
+        } catch (JournalException e) {
+            return true;
         }
     }
 

@@ -61,7 +61,7 @@ public final class ChildProcessUnit implements EtcdUnit {
             // The name does not begin with ETCD_, because etcd warns about each such variable that it does not know.
             this.processes = new DetachedProcesses("etcd", "RUN_BY_ETCD_AGENT_IN", this.stateDirectory);
             this.run = findRunning();
-            Path join = this.stateDirectory.resolve("etcd.join");
+            Path join = joinFile(this.stateDirectory);
             if (!Files.exists(join)) {
                 Files.createFile(join);
             }
@@ -77,6 +77,11 @@ public final class ChildProcessUnit implements EtcdUnit {
      */
     private Optional<Found> findRunning() throws IOException {
         return processes.running().stream().findFirst();
+    }
+
+    /** The file of its {@link JoinSettings}. */
+    public static Path joinFile(Path stateDirectory) {
+        return stateDirectory.resolve("etcd.join");
     }
 
     private Optional<String> configFile() {

@@ -92,6 +92,12 @@ public final class JoinSettings {
         }
     }
 
+    /** Whether this file tells etcd to join at its next start. False if this user may not read it. */
+    public static boolean isInPlace(Path file) throws IOException {
+        return Files.isReadable(file)
+                && "existing".equals(EnvironmentFile.read(file).get("ETCD_INITIAL_CLUSTER_STATE"));
+    }
+
     /** The variables that etcd would get if it were started now. */
     Map<String, String> current() throws IOException {
         return Files.exists(file.path()) ? EnvironmentFile.read(file.path()) : Map.of();

@@ -120,20 +120,6 @@ class ConfigWarningsTest {
     }
 
     @Test
-    void settingsThatKeepEtcdFromStartingAreReported() {
-        assertOnly(
-                false,
-                "has a flag for the same setting as ETCD_NAME in /etc/default/etcd: etcd 3.4",
-                ofNextStart(List.of("etcd", "--name=m1"), Map.of(), "ETCD_NAME=m1"));
-        assertOnly(
-                false,
-                "quota-backend-bytes must be a whole number, but is '8G' (ETCD_QUOTA_BACKEND_BYTES in"
-                        + " /etc/default/etcd)",
-                ofNextStart(List.of("etcd"), Map.of(), "ETCD_QUOTA_BACKEND_BYTES=8G"));
-        assertEquals(List.of(), ofNextStart(List.of("etcd", "--config-file=x", "--name=m1"), Map.of(), "ETCD_NAME=m1"));
-    }
-
-    @Test
     void flagsBehindAShellAreUnknownUntilEtcdRuns() {
         List<String> shell = List.of("/bin/sh", "-c", "etcd", "--name", "a");
 

@@ -129,7 +129,13 @@ class EtcdDiscoveryTest {
         assertEquals(
                 Optional.of(URI.create("http://10.9.0.2:2379")),
                 member().endpoint().map(SourcedValue::value));
-        assertWarned("etcd ignores cert-file at the top level of");
+        assertEquals(
+                List.of("cert-file"),
+                discovery(Path.of("/proc"))
+                        .nextStartOfUnit(ETCD)
+                        .configFile()
+                        .orElseThrow()
+                        .misplaced());
         assertEquals(Optional.empty(), member().served());
     }
 

@@ -3,6 +3,8 @@ package io.etcdagent.daemon.gates;
 import static io.etcdagent.daemon.testing.SampleCluster.COMMITTED;
 import static io.etcdagent.daemon.testing.SampleCluster.id;
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.etcd.MemberId;
@@ -81,9 +83,65 @@ class StartGatesTest extends GateTable {
 
     private long nanos;
 
+    private StartGates.Expectation expectation = StartGates.Expectation.NEW_VOTER;
+
+    private List<GateView> failed(SampleCluster cluster) {
+        return Gate.closedAmong(gates(Optional.empty(), Duration.ZERO, Set.of(StartGates.SETTLED))
+                .check(cluster.seen()));
+    }
+
+    private void assertMismatch(String gate, SampleCluster cluster) {
+        assertEquals(gate, Gate.joinedNames(failed(cluster)));
+        assertTrue(StartGates.isMismatch(failed(cluster)));
+    }
+
+    @Test
+    void theMembersMustBeThoseFromBeforeTheStop() {
+        expectation = new StartGates.Expectation(Set.of(id(1), id(2), id(3)), 0, true);
+
+        assertEquals(List.of(), failed(SampleCluster.of(3)));
+        assertMismatch("same-members", SampleCluster.of(1));
+        assertMismatch("same-members", SampleCluster.of(4));
+        assertMismatch("same-members", SampleCluster.of(4).removed(3));
+        assertFalse(StartGates.isMismatch(failed(SampleCluster.of(4).silent(1))));
+    }
+
+    @Test
+    void aMemberThatLeadsWithOlderDataIsBehind() {
+        expectation = new StartGates.Expectation(Set.of(), SampleCluster.COMMITTED + 1, true);
+
+        assertMismatch("data-not-behind", SampleCluster.of(1));
+        assertMismatch("data-not-behind", SampleCluster.of(3));
+    }
+
+    @Test
+    void aRolledBackMemberIsBehindEvenOnceItHasCaughtUp() {
+        expectation = new StartGates.Expectation(Set.of(), SampleCluster.COMMITTED, true);
+
+        assertEquals(List.of(), failed(SampleCluster.of(3)));
+        assertMismatch("data-not-behind", SampleCluster.of(3).rolledBack(1));
+    }
+
+    @Test
+    void aRestartedLearnerIsJudgedByItsAppliedIndex() {
+        expectation = new StartGates.Expectation(Set.of(), 0, true);
+
+        assertEquals(List.of(), failed(SampleCluster.led(3, 2).saysLearner(1)));
+        assertEquals(
+                "applied-caught-up",
+                Gate.joinedNames(failed(SampleCluster.led(3, 2).saysLearner(1).applied(1, 5))));
+    }
+
     private StartGates gates(Optional<String> stoppedRun, Duration settle, Set<String> overrides) {
         return new StartGates(
-                SampleCluster.CLUSTER, id(1), stoppedRun, settle, overrides, SampleCluster.BY_HAND, () -> nanos);
+                SampleCluster.CLUSTER,
+                id(1),
+                stoppedRun,
+                expectation,
+                settle,
+                overrides,
+                SampleCluster.BY_HAND,
+                () -> nanos);
     }
 
     private StartGates gates(Duration settle, String... overrides) {

@@ -128,6 +128,7 @@ final class ComparedDataTest {
                 .with(unit, this::look, new MemoryJournal(), time);
         return new Dependencies(
                 beside.unit(),
+                beside.preflight(),
                 beside.steps(),
                 beside.boot(),
                 beside.freshLook(),

@@ -13,6 +13,7 @@ import io.etcdagent.daemon.cluster.HealthObservation;
 import io.etcdagent.daemon.coordination.DisruptionRecord;
 import io.etcdagent.daemon.operation.DependenciesBesideOneMember.MemoryJournal;
 import io.etcdagent.daemon.operation.Operation.NotStopped;
+import io.etcdagent.daemon.preflight.PreflightFinding;
 import io.etcdagent.daemon.testing.QuickTime;
 import io.etcdagent.daemon.testing.SampleCluster;
 import io.etcdagent.daemon.testing.SharedClusters;
@@ -37,6 +38,8 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 
 /** Runs passes of crash recovery, with a real etcd for the record. Time passes with each look at the member. */
 @ExtendWith(SharedClusters.class)
@@ -183,6 +186,79 @@ class CrashRecoveryTest {
         assertEquals(new PendingWork.None(), pass(crashRecovery()));
 
         assertFalse(beside.hasRecord());
+    }
+
+    @Test
+    void aHarmfulStartIsHeldBackUntilAnOperatorStartsEtcd() throws Exception {
+        leave(OperationKind.RESTART, Phase.STOP);
+        unit.breakDown();
+        unit.setPreflight(PreflightFinding.Kind.VERSION_SKEW);
+
+        assertInstanceOf(PendingWork.StoppedOnPurpose.class, pass(crashRecovery()));
+        assertEquals(1, unit.disarmed());
+
+        // The repair may be only half done.
+        unit.setPreflight();
+        assertInstanceOf(PendingWork.StoppedOnPurpose.class, pass(crashRecovery()));
+        assertEquals(0, unit.starts());
+        assertEquals(List.of(), unit.armed());
+        assertTrue(beside.hasRecord());
+
+        unit.mend();
+        home = true;
+        assertEquals(new PendingWork.None(), pass(crashRecovery()));
+        assertFalse(beside.hasRecord());
+    }
+
+    @Test
+    void aPreflightThatFailsDelaysTheStartButDoesNotHoldItBack() throws Exception {
+        leave(OperationKind.RESTART, Phase.STOP);
+        unit.breakDown();
+        unit.setPreflight(PreflightFinding.Kind.CHECK_FAILED);
+        assertInstanceOf(PendingWork.Unfinished.class, pass(crashRecovery()));
+        assertEquals(0, unit.starts() + unit.disarmed());
+
+        unit.setPreflight(PreflightFinding.Kind.SETTINGS_REJECTED);
+        pass(crashRecovery());
+        assertEquals(1, unit.starts());
+    }
+
+    @ParameterizedTest
+    @CsvSource({"RECOVER, true, 0", "REBUILD, true, 0", "RECOVER, false, 1", "REBUILD, false, 1"})
+    void anAbandonedReplacementLeavesTheUnitAsItFoundIt(OperationKind kind, boolean wasDown, int starts)
+            throws Exception {
+        journal.entry = Optional.of(DependenciesBesideOneMember.left(kind, Phase.STOP, null, null)
+                .withBaseline(new JournalEntry.Baseline(wasDown, List.of(), 0)));
+
+        pass(crashRecovery());
+
+        assertEquals(starts, unit.starts());
+        assertFalse(journal.entry.orElseThrow().running());
+    }
+
+    @Test
+    void aRebootAfterWhichTheMembersDifferHasFailed() throws Exception {
+        journal.entry = Optional.of(
+                DependenciesBesideOneMember.left(OperationKind.REBOOT_LOCK, Phase.BETWEEN, null, null, "earlier boot")
+                        .withBaseline(new JournalEntry.Baseline(false, List.of("abc"), 0)));
+        home = true;
+
+        assertEquals(new PendingWork.None(), pass(crashRecovery()));
+
+        assertEquals(OperationState.FAILED, journal.entry.orElseThrow().state());
+        assertTrue(journal.entry.orElseThrow().failedVerification());
+    }
+
+    @Test
+    void anEtcdThatCrashedInADefragmentationIsStarted() throws Exception {
+        leave(OperationKind.DEFRAGMENT, Phase.VERIFY);
+        unit.breakDown();
+        pass(crashRecovery());
+        assertEquals(0, unit.starts(), "an operator has stopped it");
+
+        unit.crash();
+        pass(crashRecovery());
+        assertEquals(1, unit.starts());
     }
 
     /** Its data may be damaged. With any other pending work a recovery would be refused. */

@@ -12,8 +12,10 @@ import io.etcdagent.daemon.etcd.EtcdException;
 import io.etcdagent.daemon.etcd.EtcdFailover;
 import io.etcdagent.daemon.etcd.Transaction;
 import io.etcdagent.daemon.gates.ConfiguredMember;
+import io.etcdagent.daemon.preflight.PreflightReport;
 import io.etcdagent.daemon.testing.SampleCluster;
 import io.etcdagent.daemon.testing.TestSteps;
+import io.etcdagent.daemon.testing.TestUnit;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.daemon.unit.BetweenSteps;
 import io.etcdagent.daemon.unit.EtcdUnit;
@@ -119,6 +121,7 @@ record DependenciesBesideOneMember(EtcdConnections connections, URI endpoint, Du
                 new OtherClusters(connections, List.of(), () -> look.get().cluster(), anotherCluster -> {}, look, time);
         return new Dependencies(
                 unit,
+                () -> unit instanceof TestUnit test ? test.preflight() : PreflightReport.PASSED,
                 steps,
                 () -> "this boot",
                 look,

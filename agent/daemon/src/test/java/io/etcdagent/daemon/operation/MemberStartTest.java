@@ -8,6 +8,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.cluster.HealthObservation;
 import io.etcdagent.daemon.gates.Gate;
+import io.etcdagent.daemon.gates.StartGates;
 import io.etcdagent.daemon.operation.DependenciesBesideOneMember.MemoryJournal;
 import io.etcdagent.daemon.testing.QuickTime;
 import io.etcdagent.daemon.testing.SampleCluster;
@@ -71,6 +72,7 @@ class MemberStartTest {
                 dependencies,
                 NODE,
                 Optional.empty(),
+                StartGates.Expectation.NEW_VOTER,
                 SETTLE,
                 Set.of(),
                 new RescueTimerRenewal(unit, time),

@@ -8,6 +8,10 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.cluster.HealthObservation;
 import io.etcdagent.daemon.coordination.DisruptionRecord;
+import io.etcdagent.daemon.gates.Gate;
+import io.etcdagent.daemon.gates.NextStartGate;
+import io.etcdagent.daemon.gates.StartGates;
+import io.etcdagent.daemon.preflight.PreflightFinding;
 import io.etcdagent.daemon.storage.AtomicFile;
 import io.etcdagent.daemon.testing.SampleCluster;
 import io.etcdagent.daemon.testing.SharedClusters;
@@ -41,6 +45,7 @@ import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
+import org.junit.jupiter.params.provider.EnumSource;
 
 /**
  * Tests the order in which a member is stopped and brought back, and what prevents the stop. Lock and record are in a
@@ -64,6 +69,10 @@ final class RestartTest {
 
     /** What to run along with a step, once. */
     private final Map<String, Runnable> beside = new ConcurrentHashMap<>();
+
+    private final TestedUnit unit = new TestedUnit();
+
+    private boolean forksAtStart;
 
     private Optional<DisruptionRecord.Standing> recordLeft = Optional.empty();
 
@@ -168,6 +177,50 @@ final class RestartTest {
         assertEquals(Optional.empty(), recordLeft);
     }
 
+    @ParameterizedTest
+    @EnumSource(names = {"FORCE_NEW_CLUSTER", "CHECK_FAILED", "SETTINGS_REJECTED"})
+    void aNextStartThatGoesBadAtTheLastMomentPreventsTheStop(PreflightFinding.Kind kind) throws Exception {
+        beside.put("arm", () -> unit.setPreflight(kind));
+
+        OperationView ended = restart();
+
+        assertEquals(OperationState.REFUSED, ended.state(), ended::toString);
+        assertEquals(NextStartGate.NAME, Gate.joinedNames(ended.gates()));
+        assertFalse(steps.contains("stop"), steps.toString());
+        assertEquals(Optional.empty(), recordLeft);
+    }
+
+    @Test
+    void aRebootLockNeedsASafeNextStart() throws Exception {
+        unit.setPreflight(PreflightFinding.Kind.NO_DATA);
+
+        assertEquals(OperationState.REFUSED, carryOut(OperationKind.REBOOT_LOCK).state());
+    }
+
+    @Test
+    void aStopOnlyWarnsAndTheStartIsRefused() throws Exception {
+        unit.setPreflight(PreflightFinding.Kind.NO_DATA);
+
+        OperationView start = carryOut(OperationKind.STOP);
+        new Etcdctl(etcd).run("del", KEYS.disruption());
+
+        assertEquals(OperationKind.START, start.kind());
+        assertEquals(OperationState.REFUSED, start.state());
+        assertFalse(
+                steps.contains("start") || steps.contains("write start") || steps.contains("arm"), steps.toString());
+        assertTrue(recordLeft.isPresent());
+    }
+
+    @Test
+    void aMemberThatComesBackAloneIsNotVerified() throws Exception {
+        forksAtStart = true;
+
+        OperationView ended = restart();
+
+        assertEquals(OperationState.FAILED, ended.state(), ended::toString);
+        assertTrue(StartGates.isMismatch(ended.gates()), ended::toString);
+    }
+
     /** Restarts the member, and returns the final state of the operation. */
     private OperationView restart() throws Exception {
         return carryOut(OperationKind.RESTART);
@@ -175,7 +228,6 @@ final class RestartTest {
 
     /** Carries out an operation. A stop is followed by the start that ends it. */
     private OperationView carryOut(OperationKind kind) throws Exception {
-        TestedUnit unit = new TestedUnit();
         try (TestConnections connections = TestConnections.plain()) {
             Time time = new TestTime(now::get);
             Dependencies dependencies = new DependenciesBesideOneMember(connections, etcd, SOON)
@@ -218,7 +270,13 @@ final class RestartTest {
     /** Three healthy members with another one as the leader. The local member answers while its unit runs. */
     private HealthObservation look(TestedUnit unit) {
         note("look");
-        SampleCluster seen = SampleCluster.led(3, 2).observedAt(now.get()).unit(Optional.of(unit.state()));
+        boolean forked = unit.run.get() > 1 && forksAtStart;
+        if (forked) {
+            now.addAndGet(Duration.ofSeconds(1).toNanos());
+        }
+        SampleCluster seen = (forked ? SampleCluster.of(1) : SampleCluster.led(3, 2))
+                .observedAt(now.get())
+                .unit(Optional.of(unit.state()));
         return (unit.running ? seen : seen.silent(1)).seen();
     }
 

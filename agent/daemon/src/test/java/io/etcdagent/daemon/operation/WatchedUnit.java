@@ -20,6 +20,7 @@ final class WatchedUnit extends TestUnit {
     private int disarmed;
     private int starts;
     private boolean running = true;
+    private UnitState.ActiveState downState = UnitState.ActiveState.INACTIVE;
     private String run = "run-2";
     private boolean refuseTimer;
     private Path joinFile = Path.of("/nowhere/etcd.env");
@@ -56,6 +57,12 @@ final class WatchedUnit extends TestUnit {
         running = false;
     }
 
+    /** Like {@link #breakDown}, but the unit has failed. */
+    void crash() {
+        running = false;
+        downState = UnitState.ActiveState.FAILED;
+    }
+
     /** Lets etcd run again. */
     void mend() {
         running = true;
@@ -68,7 +75,7 @@ final class WatchedUnit extends TestUnit {
 
     @Override
     public UnitState state() {
-        return state(running ? UnitState.ActiveState.ACTIVE : UnitState.ActiveState.INACTIVE, run);
+        return state(running ? UnitState.ActiveState.ACTIVE : downState, run);
     }
 
     @Override

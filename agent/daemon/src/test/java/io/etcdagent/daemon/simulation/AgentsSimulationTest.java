@@ -1,6 +1,7 @@
 package io.etcdagent.daemon.simulation;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.cluster.MemberCache;
@@ -10,6 +11,7 @@ import io.etcdagent.daemon.etcd.Alarm;
 import io.etcdagent.daemon.etcd.KeyValue;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.operation.RequestRefused;
+import io.etcdagent.daemon.preflight.PreflightFinding;
 import io.etcdagent.daemon.rollout.Rollout;
 import io.etcdagent.daemon.simulation.SimulatedEtcd.Phase;
 import io.etcdagent.protocol.OperationKind;
@@ -74,6 +76,9 @@ class AgentsSimulationTest {
 
         /** Whether the operator has ever wanted this member to stay down. */
         private boolean stopAsked;
+
+        /** Whether its next start was made harmful; it may then stay down until the operator starts it. */
+        private boolean hadHarmfulStart;
 
         private Host(Scheduler scheduler, SimulatedEtcd etcd, String name) {
             this.scheduler = scheduler;
@@ -151,7 +156,11 @@ class AgentsSimulationTest {
 
         /** Whether etcd will start again, whatever happens to its agent. */
         private boolean isCaredFor() {
-            return !unit.isLeftDown() || unit.isRescueTimerArmed() || unit.isBooting() || keptDownOnPurpose();
+            return !unit.isLeftDown()
+                    || unit.isRescueTimerArmed()
+                    || unit.isBooting()
+                    || keptDownOnPurpose()
+                    || hadHarmfulStart;
         }
 
         // What operators request. Each request has its own thread of the agent, as in reality.
@@ -255,6 +264,9 @@ class AgentsSimulationTest {
             scheduler.always("S1: one member at a time is down on purpose", this::atMostOneIsDownByStop);
             scheduler.always("S2: a member is stopped only if the others can spare it", () -> wrongStop.isEmpty());
             scheduler.always("S3: no member is left down", this::noneIsLeftDown);
+            scheduler.always(
+                    "S6: no agent makes a harmful start",
+                    () -> hosts.stream().noneMatch(host -> host.unit.wasStartedHarmfully()));
             for (String name : HOSTS) {
                 Host host = new Host(scheduler, etcd, name);
                 // The worst moments, for longer than the agent may rely on what it has seen, and for longer than its
@@ -266,7 +278,10 @@ class AgentsSimulationTest {
                 });
                 // Any write to a disk can take long.
                 host.disk.beforeWrite(entry -> {
-                    if (entry.kind() == OperationKind.RESTART && entry.between() == null && host.unit.waitsForStart()) {
+                    if (entry.kind() == OperationKind.RESTART
+                            && entry.between() == null
+                            && host.unit.waitsForStart()
+                            && !host.hadHarmfulStart) {
                         throw new IllegalStateException("the agent writes, and its member waits to be started");
                     }
                 });
@@ -597,6 +612,54 @@ class AgentsSimulationTest {
                 () -> world.etcd.node(host.name).phase() == Phase.READY && (trouble == 1 || !world.hasRecord(host)),
                 "back");
         scheduler.sleep(Duration.ofSeconds(30), "sees whether it stays");
+    }
+
+    /**
+     * A member's next start becomes harmful, before its restart or while it is being stopped, and its agent may die. The
+     * member stays up, or stays down with its record, until the operator has repaired the cause and runs the advised start.
+     */
+    static void storyOfHarmfulStart(Scheduler scheduler) {
+        World world = new World(scheduler);
+        world.breaks = false;
+        scheduler.sleep(Duration.ofSeconds(5), "lets agents start");
+        Host host = world.anyHost();
+        boolean beforeRestart = world.random.nextInt(4) == 0;
+        Runnable harm = () -> {
+            host.hadHarmfulStart = true;
+            host.unit.setPreflight(PreflightFinding.Kind.FORCE_NEW_CLUSTER);
+        };
+        if (beforeRestart) {
+            harm.run();
+        }
+        host.order(OperationKind.RESTART);
+        if (!beforeRestart) {
+            await(scheduler, host.unit::isStopping, "stopping");
+            harm.run();
+            await(scheduler, host.unit::isLeftDown, "stopped");
+        }
+        for (int crashes = world.random.nextInt(3); crashes > 0; crashes--) {
+            scheduler.sleepSteps(world.random.nextInt(20));
+            host.disk.refuse(world.random.nextInt(2));
+            host.crash(scheduler.upTo(Duration.ofMinutes(6)));
+        }
+        world.hosts.stream()
+                .filter(other -> other != host && !beforeRestart)
+                .forEach(other -> other.order(OperationKind.RESTART));
+        scheduler.sleep(Duration.ofMinutes(8), "waits for longer than the rescue timer");
+
+        assertEquals(!beforeRestart, host.unit.isLeftDown(), "whether the member is down");
+        assertEquals(!beforeRestart, world.hasRecord(host), "whether it has a record");
+        assertFalse(host.unit.isRescueTimerArmed());
+
+        host.unit.setPreflight();
+        host.disk.refuse(0);
+        host.order(OperationKind.START);
+        world.awaitAllWell(() -> {});
+    }
+
+    @Test
+    void aHarmfulStartIsNeverMadeAndTheAdviceBringsTheMemberBack() {
+        Scheduler.runMany(40, AgentsSimulationTest::storyOfHarmfulStart);
     }
 
     private static void await(Scheduler scheduler, BooleanSupplier condition, String what) {

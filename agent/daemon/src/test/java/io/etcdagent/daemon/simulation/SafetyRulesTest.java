@@ -42,12 +42,14 @@ class SafetyRulesTest {
     private enum Simulation {
         AGENTS,
         RARE_TROUBLE,
+        HARMFUL_START,
         LOCK;
 
         private Scheduler.Story story() {
             return switch (this) {
                 case AGENTS -> AgentsSimulationTest::story;
                 case RARE_TROUBLE -> AgentsSimulationTest::storyOfRareTrouble;
+                case HARMFUL_START -> AgentsSimulationTest::storyOfHarmfulStart;
                 case LOCK -> RestartLockSimulationTest::story;
             };
         }
@@ -140,13 +142,28 @@ class SafetyRulesTest {
                     Simulation.RARE_TROUBLE,
                     new Change(
                             "operation/CrashRecovery",
-                            "deps.unit().start(); return true;",
-                            "if (!deps.unit().state().active()) { deps.unit().start(); } return true;")),
+                            "deps.starter().start(); if (cause != null)",
+                            "if (!deps.unit().state().active()) { deps.starter().start(); } if (cause != null)")),
             new Rule(
                     "a member is back although there is no space",
                     Simulation.RARE_TROUBLE,
                     new Change("gates/StartGates", "Set.of(\"NOSPACE\")", "Set.of()")),
 
+            // The preflight.
+            new Rule(
+                    "a member whose next start is harmful is not stopped",
+                    Simulation.HARMFUL_START,
+                    new Change(
+                            "operation/GateCheck",
+                            "gates.add(NextStartGate.beforeRestart(deps.preflight().get()));",
+                            "")),
+            new Rule(
+                    "a harmful start is not made",
+                    Simulation.HARMFUL_START,
+                    new Change(
+                            "operation/EtcdStarter",
+                            "PreflightReport report = check();",
+                            "PreflightReport report = PreflightReport.PASSED;")),
             // The restart lock.
             new Rule(
                     "the lock is held by the first in the queue",

@@ -18,6 +18,8 @@ import io.etcdagent.daemon.coordination.DisruptionRecord;
 import io.etcdagent.daemon.coordination.Keys;
 import io.etcdagent.daemon.coordination.RestartLock;
 import io.etcdagent.daemon.coordination.SharedState;
+import io.etcdagent.daemon.diagnosis.Diagnostics;
+import io.etcdagent.daemon.diagnosis.DiskReader;
 import io.etcdagent.daemon.etcd.EtcdConnection;
 import io.etcdagent.daemon.etcd.EtcdConnections;
 import io.etcdagent.daemon.etcd.EtcdFailover;
@@ -33,18 +35,20 @@ import io.etcdagent.daemon.rollout.RolloutStore;
 import io.etcdagent.daemon.rollout.Rollouts;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.daemon.unit.BetweenSteps;
+import io.etcdagent.datadir.wal.LockTable;
 import io.etcdagent.protocol.AgentsView.AgentView;
 import java.net.URI;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.OptionalLong;
 
 /**
  * One process of the agent: its shipped parts, wired as in {@code Agent}, as far as operations and rollouts need them.
- * The parts that are left out affect neither: API, metrics, diagnosis, and the detection of rolled-back disks.
+ * The parts that are left out affect neither: API, metrics, the reading of logs, and the detection of rolled-back disks.
  */
 final class SimulatedAgent {
 
@@ -143,6 +147,7 @@ final class SimulatedAgent {
                 connections, List.of(), this::cluster, anotherCluster -> {}, health::freshOrBlind, time);
         Dependencies dependencies = new Dependencies(
                 unit,
+                unit::preflight,
                 steps,
                 boot,
                 health::freshOrBlind,
@@ -155,9 +160,14 @@ final class SimulatedAgent {
                 this::localNode,
                 new Dependencies.Repairs(
                         cluster,
-                        seen -> {
-                            throw new AssertionError("nothing is diagnosed here");
-                        },
+                        new Diagnostics(
+                                identity,
+                                unit,
+                                health::freshOrBlind,
+                                Optional::empty,
+                                disk::lastOperation,
+                                new DiskReader(LockTable.ofKernel(), time::nanos),
+                                Map::of)::of,
                         () -> LocalNode.of(configured(), cluster(), host),
                         new MemberData(Optional.empty(), NO_DIRECTORY, time),
                         new RestoredData(Optional.empty(), NO_DIRECTORY, List.of()),

@@ -43,6 +43,9 @@ final class SimulatedUnit extends TestUnit {
     /** Whether a start was requested since the last stop, successfully or not. */
     private boolean startAsked;
 
+    /** Whether an agent has started etcd although the preflight would have forbidden it. */
+    private boolean startedHarmfully;
+
     private int refusals;
     private boolean refusesStarts;
 
@@ -121,6 +124,14 @@ final class SimulatedUnit extends TestUnit {
     /** Whether etcd was stopped, and nobody has even asked for a start since. */
     boolean waitsForStart() {
         return isLeftDown() && !startAsked;
+    }
+
+    boolean isStartHarmful() {
+        return !preflight().startBlockers().isEmpty();
+    }
+
+    boolean wasStartedHarmfully() {
+        return startedHarmfully;
     }
 
     boolean isRescueTimerArmed() {
@@ -225,6 +236,7 @@ final class SimulatedUnit extends TestUnit {
         if (refusesStarts) {
             throw new UnitException("systemctl start failed: Access denied");
         }
+        startedHarmfully |= node.phase() == Phase.DOWN && isStartHarmful();
         startWhenStopped();
     }
 
@@ -257,8 +269,11 @@ final class SimulatedUnit extends TestUnit {
             scheduler.after(RESCUE_AFTER, () -> {
                 if (armed && winding == windings) {
                     armed = false;
-                    scheduler.note("the rescue timer starts etcd on " + node.host());
-                    startWhenStopped();
+                    // ExecCondition= of etcd-agent-rescue.service.
+                    if (!isStartHarmful()) {
+                        scheduler.note("the rescue timer starts etcd on " + node.host());
+                        startWhenStopped();
+                    }
                 }
             });
         }

@@ -1,5 +1,7 @@
 package io.etcdagent.daemon.testing;
 
+import io.etcdagent.daemon.preflight.PreflightFinding;
+import io.etcdagent.daemon.preflight.PreflightReport;
 import io.etcdagent.daemon.unit.EtcdUnit;
 import io.etcdagent.daemon.unit.JoinSettings;
 import io.etcdagent.daemon.unit.ManualCommands;
@@ -12,12 +14,15 @@ import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.Callable;
 import java.util.function.Function;
+import java.util.stream.Stream;
 
 /** A unit that can only be observed, unless a test overrides more. */
 public class TestUnit implements EtcdUnit {
 
     private final Callable<UnitState> look;
     private final Function<String, List<String>> log;
+
+    private volatile PreflightReport preflight = PreflightReport.PASSED;
 
     /** A unit that keeps running. */
     public TestUnit() {
@@ -37,6 +42,18 @@ public class TestUnit implements EtcdUnit {
     /** A state without any problem, in the run of that name. */
     public static UnitState state(ActiveState active, String run) {
         return new UnitState(active, "running", Optional.of(run), Optional.empty(), 42, "success", 0, 0);
+    }
+
+    /** What the preflight finds about the next start of this unit. */
+    public PreflightReport preflight() {
+        return preflight;
+    }
+
+    /** Gives the next start these problems, and no others. */
+    public void setPreflight(PreflightFinding.Kind... kinds) {
+        preflight = new PreflightReport(Stream.of(kinds)
+                .map(kind -> new PreflightFinding(kind, kind + ".", "Repair it"))
+                .toList());
     }
 
     @Override

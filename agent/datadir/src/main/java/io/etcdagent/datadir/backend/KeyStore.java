@@ -115,10 +115,15 @@ public final class KeyStore {
             long roles,
             List<String> alarms) {}
 
+    /** The version on which the members agreed; empty until they have. */
+    public Optional<String> clusterVersion() throws IOException, CorruptionException {
+        return text(values("cluster").get("clusterVersion"));
+    }
+
     public Info info() throws IOException, CorruptionException {
         BoltFile.Meta meta = file.meta();
         Map<String, ByteString> values = values("meta");
-        Map<String, ByteString> cluster = values("cluster");
+
         List<String> alarms = new ArrayList<>();
         walk("alarm", (key, value) -> alarms.add(alarm(key)));
         Compaction compaction = compaction();
@@ -133,7 +138,7 @@ public final class KeyStore {
                 newest(compaction),
                 compaction.revision(),
                 compaction.finished(),
-                text(cluster.get("clusterVersion")),
+                clusterVersion(),
                 text(values.get("storageVersion")),
                 ByteString.copyFrom(new byte[] {1}).equals(values("auth").get("authEnabled")),
                 values("authUsers").size(),

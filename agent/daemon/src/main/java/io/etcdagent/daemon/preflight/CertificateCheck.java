@@ -1,0 +1,203 @@
+package io.etcdagent.daemon.preflight;
+
+import io.etcdagent.daemon.discovery.EtcdSettings;
+import io.etcdagent.daemon.discovery.SourcedValue;
+import io.etcdagent.daemon.etcd.CertificateFacts;
+import io.etcdagent.daemon.etcd.CertificateFile;
+import io.etcdagent.daemon.etcd.UrlHost;
+import io.etcdagent.daemon.preflight.PreflightFinding.Kind;
+import io.etcdagent.daemon.tls.AgentPem;
+import io.etcdagent.protocol.tls.CertifiedKey;
+import io.etcdagent.protocol.tls.TlsFilesException;
+import java.io.IOException;
+import java.net.URI;
+import java.nio.file.Path;
+import java.security.GeneralSecurityException;
+import java.security.cert.CertPathBuilder;
+import java.security.cert.CertStore;
+import java.security.cert.CollectionCertStoreParameters;
+import java.security.cert.PKIXBuilderParameters;
+import java.security.cert.TrustAnchor;
+import java.security.cert.X509CertSelector;
+import java.security.cert.X509Certificate;
+import java.time.Instant;
+import java.util.ArrayList;
+import java.util.Date;
+import java.util.List;
+import java.util.Optional;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
+
+/**
+ * Checks the member's own TLS files. Connections outlive their certificates, so a member with a bad one looks healthy
+ * until it restarts, and then does not get back in. Not thread-safe.
+ */
+final class CertificateCheck {
+
+    private static final String RENEW = "Issue a new certificate; etcd reads it without a restart";
+
+    private final Optional<Path> agentCa;
+    private final Memo<List<PreflightFinding>> memo = new Memo<>(List::isEmpty);
+
+    /** @param agentCa the CAs with which the agent verifies its member, which may differ from those that etcd trusts */
+    CertificateCheck(Optional<Path> agentCa) {
+        this.agentCa = agentCa;
+    }
+
+    /** The TLS files that the settings name. */
+    static List<Path> files(EtcdSettings settings) {
+        return settings.names().stream()
+                .filter(name -> name.matches(".*(cert|key|ca)-file"))
+                .flatMap(name -> file(settings, name).stream())
+                .distinct()
+                .toList();
+    }
+
+    List<PreflightFinding> check(EtcdSettings settings, Instant now) throws IOException {
+        // Signatures are expensive, and one restart checks them several times.
+        Object input = List.of(
+                settings.names().stream().map(settings::get).toList(),
+                Stream.concat(files(settings).stream(), agentCa.stream())
+                        .map(file -> List.of(
+                                Memo.fingerprint(file),
+                                CertificateFile.read(file).certificates().stream()
+                                        .map(info -> isValid(info, now))
+                                        .toList()))
+                        .toList());
+        return memo.get(input, () -> inspect(settings, now));
+    }
+
+    private List<PreflightFinding> inspect(EtcdSettings settings, Instant now) {
+        List<PreflightFinding> findings = new ArrayList<>();
+        if (usesTls(settings, "listen-client-urls")) {
+            List<Path> authorities = Stream.concat(file(settings, "trusted-ca-file").stream(), agentCa.stream())
+                    .distinct()
+                    .toList();
+            checkPair(settings, "", authorities, now, findings);
+        }
+        List<Path> peerAuthorities =
+                file(settings, "peer-trusted-ca-file").stream().toList();
+        if (usesTls(settings, "listen-peer-urls")) {
+            Optional<CertificateFile> server = checkPair(settings, "peer-", peerAuthorities, now, findings);
+            Optional<CertificateFile> client = settings.isSet("peer-client-cert-file")
+                    ? checkPair(settings, "peer-client-", peerAuthorities, now, findings)
+                    : server;
+            server.ifPresent(certificate -> checkPeerServer(settings, certificate, findings));
+            if (client.isPresent()
+                    && !peerAuthorities.isEmpty()
+                    && !client.get().first().orElseThrow().clientAuthentication()) {
+                findings.add(invalid(
+                        "The peer certificate " + client.get().file()
+                                + " lacks the extended key usage clientAuth, so the other members would reject it.",
+                        RENEW));
+            }
+        }
+        return findings;
+    }
+
+    private static void checkPeerServer(
+            EtcdSettings settings, CertificateFile certificate, List<PreflightFinding> findings) {
+        CertificateFacts info = certificate.first().orElseThrow();
+        if (!info.serverAuthentication()) {
+            findings.add(invalid(
+                    "The peer certificate " + certificate.file()
+                            + " lacks the extended key usage serverAuth, so the other members would reject it.",
+                    RENEW));
+        }
+        // With DNS discovery the members verify the domain instead.
+        if (settings.isSet("discovery-srv") || !settings.isSet("initial-advertise-peer-urls")) {
+            return;
+        }
+        for (URI url : settings.urls("initial-advertise-peer-urls").value()) {
+            if (url.getScheme().equals("https") && !info.covers(UrlHost.of(url))) {
+                findings.add(invalid(
+                        "The peer certificate " + certificate.file() + " does not cover the peer URL " + url + ", only "
+                                + info.hosts() + ".",
+                        "Issue it with " + UrlHost.of(url) + " among its subject alternative names"));
+            }
+        }
+    }
+
+    /** Checks a certificate and its key, and returns the certificate if both are set and can be read. */
+    private static Optional<CertificateFile> checkPair(
+            EtcdSettings settings,
+            String prefix,
+            List<Path> authorities,
+            Instant now,
+            List<PreflightFinding> findings) {
+        Optional<Path> path = file(settings, prefix + "cert-file");
+        Optional<Path> key = file(settings, prefix + "key-file");
+        if (path.isEmpty() || key.isEmpty()) {
+            // etcd makes its own (auto-tls), or rejects the settings.
+            return Optional.empty();
+        }
+        try {
+            CertifiedKey.read(AgentPem.of(path.get()), AgentPem.of(key.get()));
+            List<X509Certificate> chain = AgentPem.of(path.get()).certificates();
+            CertificateFile certificate = CertificateFile.read(path.get());
+            Optional<CertificateFacts> info = certificate.first();
+            if (info.isPresent() && !isValid(info.get(), now)) {
+                findings.add(invalid(
+                        "The certificate " + path.get() + " is only valid from "
+                                + info.get().notBefore() + " to " + info.get().notAfter() + ".",
+                        RENEW));
+            } else if (!authorities.isEmpty() && !isTrusted(chain, authorities, now)) {
+                findings.add(
+                        invalid(
+                                "The certificate " + path.get() + " does not chain to a valid CA in "
+                                        + authorities.get(0) + ".",
+                                "Put back a certificate of that CA. To change the CA, first add the new one to the CA files of all members and restart each of them"));
+            }
+            return info.map(present -> certificate);
+        } catch (TlsFilesException e) {
+            findings.add(invalid(
+                    "A TLS file cannot be used: " + e.getMessage() + ".",
+                    "Correct the file, or the setting that names it"));
+            return Optional.empty();
+        }
+    }
+
+    private static boolean isTrusted(List<X509Certificate> chain, List<Path> authorities, Instant now)
+            throws TlsFilesException {
+        List<X509Certificate> roots = new ArrayList<>();
+        for (Path file : authorities) {
+            roots.addAll(AgentPem.of(file).certificates());
+        }
+        // Go, unlike the JDK, also requires the root to be valid.
+        roots.removeIf(root -> now.isBefore(root.getNotBefore().toInstant())
+                || now.isAfter(root.getNotAfter().toInstant()));
+        if (roots.contains(chain.get(0))) {
+            return true;
+        }
+        try {
+            X509CertSelector target = new X509CertSelector();
+            target.setCertificate(chain.get(0));
+            PKIXBuilderParameters parameters = new PKIXBuilderParameters(
+                    roots.stream().map(root -> new TrustAnchor(root, null)).collect(Collectors.toSet()), target);
+            parameters.setRevocationEnabled(false);
+            parameters.setDate(Date.from(now));
+            parameters.addCertStore(CertStore.getInstance("Collection", new CollectionCertStoreParameters(chain)));
+            CertPathBuilder.getInstance("PKIX").build(parameters);
+            return true;
+        } catch (GeneralSecurityException e) {
+            return false;
+        }
+    }
+
+    private static boolean isValid(CertificateFacts info, Instant now) {
+        return !now.isBefore(info.notBefore()) && !now.isAfter(info.notAfter());
+    }
+
+    private static boolean usesTls(EtcdSettings settings, String name) {
+        return settings.urls(name).value().stream()
+                .anyMatch(url -> url.getScheme().equals("https"));
+    }
+
+    private static Optional<Path> file(EtcdSettings settings, String name) {
+        return settings.path(name).map(SourcedValue::value);
+    }
+
+    private static PreflightFinding invalid(String message, String remedy) {
+        return new PreflightFinding(Kind.INVALID_CERTIFICATE, message, remedy);
+    }
+}

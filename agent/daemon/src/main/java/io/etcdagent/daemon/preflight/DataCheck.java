@@ -1,0 +1,240 @@
+package io.etcdagent.daemon.preflight;
+
+import io.etcdagent.daemon.cluster.ClusterView;
+import io.etcdagent.daemon.discovery.EtcdSettings;
+import io.etcdagent.daemon.discovery.NextStart;
+import io.etcdagent.daemon.etcd.ClusterId;
+import io.etcdagent.daemon.etcd.EtcdVersion;
+import io.etcdagent.daemon.etcd.Member;
+import io.etcdagent.daemon.etcd.MemberId;
+import io.etcdagent.daemon.preflight.PreflightFinding.Kind;
+import io.etcdagent.daemon.storage.AtomicFile;
+import io.etcdagent.datadir.CorruptionException;
+import io.etcdagent.datadir.MemberFiles;
+import io.etcdagent.datadir.backend.KeyStore;
+import io.etcdagent.datadir.wal.LockTable;
+import io.etcdagent.datadir.wal.WalReader;
+import io.etcdagent.datadir.wal.WalRecord;
+import java.io.IOException;
+import java.net.URI;
+import java.nio.file.AccessDeniedException;
+import java.nio.file.Files;
+import java.nio.file.NoSuchFileException;
+import java.nio.file.NotDirectoryException;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Optional;
+import java.util.function.Predicate;
+import java.util.stream.Stream;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Checks that etcd will find this member's data. Without a write-ahead log etcd bootstraps: it founds an empty cluster
+ * with the old cluster ID, or votes as a member that has forgotten its log. Not thread-safe.
+ */
+final class DataCheck {
+
+    private static final Logger log = LoggerFactory.getLogger(DataCheck.class);
+
+    /** The metadata follows the checksum at the beginning of each segment. */
+    private static final int MAX_HEADER_RECORDS = 3;
+
+    private final AtomicFile lastWalDirectory;
+    private final Predicate<Path> isHidden;
+
+    /**
+     * Reads nothing yet.
+     *
+     * @param lastWalDirectory where a log was found last. Behind a wrapper, nothing else shows where a stopped etcd has it
+     * @param isHidden whether a path may exist although the agent's sandbox does not show it
+     */
+    DataCheck(AtomicFile lastWalDirectory, Predicate<Path> isHidden) {
+        this.lastWalDirectory = lastWalDirectory;
+        this.isHidden = isHidden;
+    }
+
+    /** @param joining whether the agent has told etcd to join a cluster at its next start */
+    List<PreflightFinding> check(NextStart next, ClusterView cluster, boolean joining) throws IOException {
+        Path configured = next.settings().walDirectory().value();
+        Optional<Path> running =
+                next.running().map(settings -> settings.walDirectory().value());
+        if (isHidden.test(configured)) {
+            return List.of(notChecked("the agent's sandbox hides " + configured));
+        }
+        try {
+            if (!next.isComplete()) {
+                return checkBehindWrapper(next, running.orElse(configured), joining);
+            }
+            if (!hasLog(configured)) {
+                return joining || isAddedToJoin(next.settings(), cluster)
+                        ? List.of()
+                        : List.of(noData(next, configured, running));
+            }
+        } catch (AccessDeniedException e) {
+            // etcd, as the same user, exits at this directory too.
+            return List.of(new PreflightFinding(
+                    Kind.NO_BACKEND,
+                    "etcd's user may not read " + e.getFile() + ".",
+                    "Correct the owner of the data directory"));
+        }
+        if (running.isPresent() && hasLog(running.get()) && !Files.isSameFile(running.get(), configured)) {
+            return List.of(new PreflightFinding(
+                    Kind.WRONG_DATA,
+                    "etcd would start with the data in " + configured + ", but its current data is in " + running.get()
+                            + ".",
+                    moveAdvice()));
+        }
+        List<PreflightFinding> findings = new ArrayList<>(checkOwner(configured, next, cluster));
+        Path backend = backend(next.settings());
+        if (Files.notExists(backend) && !joining) {
+            // With a separate WAL directory, this is a data directory that was lost or not mounted.
+            findings.add(
+                    new PreflightFinding(
+                            next.settings().isSet("wal-dir") ? Kind.NO_DATA : Kind.NO_BACKEND,
+                            "The backend file " + backend + " does not exist.",
+                            "If its disk is not mounted or data-dir is wrong, correct that. Otherwise run: etcd-agentctl diagnose"));
+        }
+        return findings;
+    }
+
+    private List<PreflightFinding> checkBehindWrapper(NextStart next, Path likely, boolean joining) throws IOException {
+        Optional<Path> last = lastWalDirectory.read().map(String::strip).map(Path::of);
+        if (hasLog(likely)) {
+            if (!last.equals(Optional.of(likely))) {
+                save(likely);
+            }
+            return List.of();
+        }
+        if (last.isEmpty()) {
+            return next.errors().isEmpty() ? List.of(notChecked("its location is not known")) : List.of();
+        }
+        return joining || hasLog(last.get()) ? List.of() : List.of(noData(next, last.get(), Optional.empty()));
+    }
+
+    private void save(Path directory) {
+        try {
+            // Root, in a check by hand, would leave a file that the agent cannot read.
+            if (Files.getOwner(lastWalDirectory.path().resolveSibling("."))
+                    .getName()
+                    .equals(System.getProperty("user.name"))) {
+                lastWalDirectory.write(directory + "\n");
+            }
+        } catch (IOException e) {
+            log.debug("Cannot save the location of the WAL: {}", e.toString());
+        }
+    }
+
+    private static boolean hasLog(Path directory) throws IOException {
+        try {
+            return !MemberFiles.segments(directory).isEmpty();
+        } catch (NoSuchFileException | NotDirectoryException e) {
+            return false;
+        }
+    }
+
+    /** Whether an operator has added this node to the cluster by hand, and told etcd to join. */
+    private static boolean isAddedToJoin(EtcdSettings settings, ClusterView cluster) {
+        List<URI> urls = settings.urls("initial-advertise-peer-urls").value();
+        return settings.get("initial-cluster-state").orElseThrow().value().equals("existing")
+                && !cluster.listStale()
+                && members(cluster)
+                        .anyMatch(member ->
+                                !member.started() && member.peerUrls().stream().anyMatch(urls::contains));
+    }
+
+    private static Stream<Member> members(ClusterView cluster) {
+        return cluster.members().stream().flatMap(list -> list.members().stream());
+    }
+
+    private static PreflightFinding noData(NextStart next, Path directory, Optional<Path> running) throws IOException {
+        String message = "There is no data in " + directory
+                + ", so etcd would start empty, and could found an empty cluster with the old cluster ID.";
+        if (running.isPresent() && hasLog(running.get())) {
+            return new PreflightFinding(
+                    Kind.WRONG_DATA, message + " Its data is in " + running.get() + ".", moveAdvice());
+        }
+        return new PreflightFinding(
+                Kind.NO_DATA,
+                message,
+                "If its disk is not mounted or data-dir is wrong, correct that"
+                        + (next.isComplete() ? "" : " (if the data was moved: systemctl start " + next.unit() + ")")
+                        + ". If the data is lost, run: etcd-agentctl diagnose");
+    }
+
+    private static String moveAdvice() {
+        return "Set data-dir and wal-dir back. To move the data instead, run etcd-agentctl stop, move it, and run etcd-agentctl start";
+    }
+
+    /** Data of another cluster would serve clients at this member's address; that of another member would vote twice. */
+    private static List<PreflightFinding> checkOwner(Path directory, NextStart next, ClusterView cluster)
+            throws IOException {
+        Optional<WalRecord.Metadata> metadata = metadata(directory);
+        if (metadata.isEmpty() || cluster.members().isEmpty()) {
+            return List.of();
+        }
+        ClusterId clusterId = new ClusterId(metadata.get().clusterId());
+        MemberId memberId = new MemberId(metadata.get().memberId());
+        ClusterId expected = cluster.members().get().clusterId();
+        if (!clusterId.equals(expected)) {
+            return List.of(new PreflightFinding(
+                    Kind.WRONG_DATA,
+                    "The data in " + directory + " belongs to cluster " + clusterId.hex()
+                            + ", but this node belongs to cluster " + expected.hex() + ".",
+                    "Put this member's data back, or run: etcd-agentctl diagnose. Only if every member was restored from one snapshot, run on each: systemctl start --no-block "
+                            + next.unit()));
+        }
+        List<URI> urls = next.settings().urls("initial-advertise-peer-urls").value();
+        boolean isOtherMember = cluster.find(memberId)
+                        .filter(owner -> owner.peerUrls().stream().noneMatch(urls::contains))
+                        .isPresent()
+                && cluster.local().filter(local -> !local.equals(memberId)).isPresent();
+        return isOtherMember
+                ? List.of(new PreflightFinding(
+                        Kind.WRONG_DATA,
+                        "The data in " + directory + " belongs to another member, " + cluster.label(memberId) + ".",
+                        "Put this member's data back, or run: etcd-agentctl diagnose"))
+                : List.of();
+    }
+
+    /** Empty if the log is corrupt, in which case etcd exits without harm. */
+    private static Optional<WalRecord.Metadata> metadata(Path directory) throws IOException {
+        try (WalReader reader = WalReader.open(directory, LockTable.ofKernel())) {
+            for (int i = 0; i < MAX_HEADER_RECORDS; i++) {
+                if (reader.next().orElse(null) instanceof WalRecord.Metadata metadata) {
+                    return Optional.of(metadata);
+                }
+            }
+        } catch (NoSuchFileException | AccessDeniedException e) {
+            log.debug("Cannot read the metadata of the WAL: {}", e.toString());
+        }
+        return Optional.empty();
+    }
+
+    /**
+     * The cluster version in the member's backend. It cannot rise while this member is down or runs an older version, so
+     * it is exact without a quorum too. Empty if the file is missing or corrupt.
+     */
+    static Optional<EtcdVersion> storedClusterVersion(EtcdSettings settings) {
+        try {
+            return KeyStore.read(backend(settings), KeyStore::clusterVersion)
+                    .value()
+                    .flatMap(EtcdVersion::parse);
+        } catch (IOException | CorruptionException e) {
+            log.debug("Cannot read the cluster version from the backend: {}", e.toString());
+            return Optional.empty();
+        }
+    }
+
+    private static Path backend(EtcdSettings settings) {
+        return settings.dataDirectory().value().resolve("member/snap/db");
+    }
+
+    private static PreflightFinding notChecked(String reason) {
+        return new PreflightFinding(
+                Kind.NOT_CHECKED,
+                "etcd's data was not checked: " + reason + ".",
+                "Make sure that it is in place before etcd starts");
+    }
+}

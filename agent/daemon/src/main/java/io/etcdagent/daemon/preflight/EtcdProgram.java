@@ -1,0 +1,322 @@
+package io.etcdagent.daemon.preflight;
+
+import io.etcdagent.daemon.discovery.ConfigFile;
+import io.etcdagent.daemon.discovery.EtcdCommand;
+import io.etcdagent.daemon.discovery.EtcdSettings;
+import io.etcdagent.daemon.discovery.NextStart;
+import io.etcdagent.daemon.discovery.SourcedValue;
+import io.etcdagent.daemon.etcd.EtcdVersion;
+import io.etcdagent.daemon.preflight.PreflightFinding.Kind;
+import io.etcdagent.systemd.Command;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.nio.file.attribute.PosixFilePermissions;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Locale;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
+import java.util.TreeMap;
+import java.util.TreeSet;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
+
+/**
+ * Asks the installed etcd about its next start, so that the agent need not know the rules of any version.
+ *
+ * <p>etcd has no option that only validates. So it is run with the unit's settings, but with a data directory that
+ * cannot be created and with port 0 in every listen URL. It parses and validates the settings, loads the peer
+ * certificate, binds its addresses, and then fails at the data directory (embed.StartEtcd). Any other ending is a
+ * rejection. Invariant: this run never sees the member's data, ports or log file. Not thread-safe.
+ */
+final class EtcdProgram {
+
+    private static final Duration TIMEOUT = Duration.ofSeconds(5);
+
+    /** Not even root can create a directory in /proc. */
+    private static final String NO_DIRECTORY = "/proc/etcd-agent-preflight";
+
+    private static final int MAX_REASON_LENGTH = 400;
+
+    private static final Pattern VERSION = Pattern.compile("etcd Version: (\\S+)");
+    private static final Pattern UNRECOGNIZED = Pattern.compile("unrecognized environment variable.*?(ETCD_\\w+)=");
+    private static final Pattern FLAG = Pattern.compile("--?([^=]+)(=.*)?", Pattern.DOTALL);
+    private static final Pattern LISTEN_URL = Pattern.compile("(https?://[^/]*):\\d+/?");
+    private static final Pattern JSON_FIELD =
+            Pattern.compile("\"(?!level|ts|caller|logger|stacktrace)[\\w-]+\":\"((?:[^\"\\\\]++|\\\\.)*+)\"");
+    private static final Pattern LOG_PREFIX = Pattern.compile("^[\\d-]+ [\\d:.]+ [A-Z] \\| \\S+ ");
+
+    /** Settings that only a member without data uses. Without its data, etcd would look up or reject them. */
+    private static final Set<String> REMOVED =
+            Set.of("discovery-srv", "discovery-srv-name", "enable-log-rotation", "log-output", "wal-dir");
+
+    private final Memo<Optional<EtcdVersion>> version = new Memo<>(Optional::isPresent);
+    private final Memo<List<PreflightFinding>> validation =
+            new Memo<>(findings -> findings.stream().noneMatch(PreflightFinding::blocksRestart));
+
+    /** The version of the program; empty if it reports none. */
+    Optional<EtcdVersion> version(NextStart next, Path program) throws IOException {
+        return version.get(Memo.fingerprint(program), () -> {
+            Matcher found = VERSION.matcher(
+                    run(next, program, List.of("--version"), Map.of()).stdout());
+            return found.find() ? EtcdVersion.parse(found.group(1)) : Optional.empty();
+        });
+    }
+
+    /**
+     * Finds the settings that etcd rejects or ignores.
+     *
+     * @param files the files that the settings name; a change to one of them makes etcd validate again
+     * @throws IOException if the program did not end in time, or could not be run
+     */
+    List<PreflightFinding> validate(NextStart next, Path program, List<Path> files) throws IOException {
+        Object input = List.of(
+                next.command(),
+                next.configFile(),
+                next.settings().workingDirectory(),
+                Memo.fingerprint(program),
+                files.stream().map(Memo::fingerprint).toList());
+        return validation.get(
+                input,
+                () -> next.configFile().isPresent()
+                        ? validateFile(next, program, next.configFile().get())
+                        : validateFlags(next, program));
+    }
+
+    private static List<PreflightFinding> validateFlags(NextStart next, Path program) throws IOException {
+        Map<String, String> variables = variables(next.command());
+        Command.Result result = runWith(next, program, overrides(next.settings()), variables);
+        List<PreflightFinding> findings = new ArrayList<>(rejection(next, result));
+        List<String> unknown = unrecognized(result).stream()
+                .flatMap(name -> next.command().variable(name).stream())
+                // Units also use such variables to build the command line.
+                .filter(variable -> !String.join(" ", next.command().words()).contains(" " + variable.value()))
+                .filter(variable -> !next.command().flags().containsValue(variable.value()))
+                .map(SourcedValue::source)
+                .toList();
+        if (!unknown.isEmpty()) {
+            findings.add(new PreflightFinding(
+                    Kind.IGNORED_SETTINGS,
+                    "This version of etcd does not know, and ignores: " + String.join(", ", unknown) + ".",
+                    "Remove them, or correct their names (see: etcd --help)"));
+        }
+        return findings;
+    }
+
+    private static List<PreflightFinding> validateFile(NextStart next, Path program, ConfigFile file)
+            throws IOException {
+        Map<String, String> overrides = overrides(next.settings());
+        Set<String> replaced = new HashSet<>(REMOVED);
+        replaced.addAll(overrides.keySet());
+        String added = overrides.entrySet().stream()
+                .map(entry -> entry.getKey().equals("log-outputs")
+                        ? "log-outputs: [stderr]\n"
+                        : entry.getKey() + ": '" + entry.getValue().replace("'", "''") + "'\n")
+                .collect(Collectors.joining());
+        Path copy;
+        try {
+            copy = writeTemporary(file.textWith(replaced, added));
+        } catch (IOException e) {
+            // A full disk is a common reason for a restart, and must not prevent it.
+            return List.of(new PreflightFinding(
+                    Kind.NOT_CHECKED,
+                    "etcd was not asked to validate " + file.path() + ": cannot write a temporary copy ("
+                            + e.getMessage() + ").",
+                    "Free some space in /tmp"));
+        }
+        List<PreflightFinding> findings = new ArrayList<>();
+        try {
+            findings.addAll(rejection(
+                    next, runWith(next, program, Map.of("config-file", copy.toString()), variables(next.command()))));
+        } finally {
+            Files.deleteIfExists(copy);
+        }
+        List<String> unknown = unknownKeys(next, program, file);
+        if (!unknown.isEmpty()) {
+            findings.add(new PreflightFinding(
+                    Kind.IGNORED_SETTINGS,
+                    "This version of etcd does not know, and ignores: " + String.join(", ", unknown) + " in "
+                            + file.path() + ".",
+                    "Remove them, or correct their names (see: etcd --help)"));
+        }
+        return findings;
+    }
+
+    private static Path writeTemporary(String content) throws IOException {
+        Path file = Files.createTempFile("etcd-agent-preflight", ".yml");
+        try {
+            // etcd may run as another user than this process.
+            return Files.setPosixFilePermissions(
+                    Files.writeString(file, content), PosixFilePermissions.fromString("rw-r--r--"));
+        } catch (IOException e) {
+            Files.deleteIfExists(file);
+            throw e;
+        }
+    }
+
+    /** etcd says nothing about unknown keys, but it names unknown variables. So it gets the keys as variables. */
+    private static List<String> unknownKeys(NextStart next, Path program, ConfigFile file) throws IOException {
+        Map<String, String> variables = new HashMap<>();
+        file.settings().forEach((key, value) -> {
+            if (file.topLevelKeys().contains(key) && key.matches("[\\w-]+") && value.matches("[^\\x00]+")) {
+                variables.put(EtcdSettings.variable(key), value);
+            }
+        });
+        // Ends etcd as soon as it has read the variables.
+        variables.put("ETCD_SNAPSHOT_COUNT", "invalid");
+        variables.put("ETCD_DATA_DIR", "/dev/null/none");
+        variables.remove("ETCD_CONFIG_FILE");
+        variables.remove("ETCD_LOG_OUTPUTS");
+        Set<String> unrecognized = unrecognized(run(next, program, List.of(), variables));
+        // ETCD_DATA_DIR is also what data_dir would become.
+        return file.topLevelKeys().stream()
+                .filter(key -> key.contains("_") || unrecognized.contains(EtcdSettings.variable(key)))
+                .toList();
+    }
+
+    private static Set<String> unrecognized(Command.Result result) {
+        return UNRECOGNIZED
+                .matcher(result.stderr())
+                .results()
+                .map(match -> match.group(1))
+                .collect(Collectors.toCollection(TreeSet::new));
+    }
+
+    /** The settings that keep this run away from the member, by the names of their flags. */
+    private static Map<String, String> overrides(EtcdSettings settings) {
+        Map<String, String> overrides = new TreeMap<>();
+        overrides.put("data-dir", NO_DIRECTORY);
+        overrides.put("listen-peer-urls", onAnyPort(settings, "listen-peer-urls", "0"));
+        overrides.put("listen-client-urls", onAnyPort(settings, "listen-client-urls", "0"));
+        if (!settings.isSet("listen-client-urls") && !settings.isSet("advertise-client-urls")) {
+            // etcd requires the second as soon as the first is set.
+            overrides.put("advertise-client-urls", "http://localhost:2379");
+        }
+        if (settings.isSet("listen-client-http-urls")) {
+            // etcd compares these with the other client URLs as text, and rejects a duplicate.
+            overrides.put("listen-client-http-urls", onAnyPort(settings, "listen-client-http-urls", "00"));
+        }
+        if (settings.isSet("log-outputs")) {
+            overrides.put("log-outputs", "stderr");
+        }
+        if (settings.isSet("initial-cluster")) {
+            overrides.put("initial-cluster", "preflight=http://localhost:2380");
+        }
+        return overrides;
+    }
+
+    /** A malformed URL stays, for etcd to reject. A Unix socket is replaced, because etcd would delete the member's. */
+    private static String onAnyPort(EtcdSettings settings, String name, String port) {
+        String urls = settings.isSet(name) ? settings.get(name).orElseThrow().value() : "http://127.0.0.1:0";
+        return Stream.of(urls.split(",", -1))
+                .map(String::strip)
+                .map(url -> {
+                    Matcher parts = LISTEN_URL.matcher(url.toLowerCase(Locale.ROOT));
+                    if (parts.matches()) {
+                        return parts.group(1) + ":" + port;
+                    }
+                    return url.toLowerCase(Locale.ROOT).startsWith("unix") ? "http://127.0.0.1:" + port : url;
+                })
+                .distinct()
+                .collect(Collectors.joining(","));
+    }
+
+    /** Only etcd's own variables: the others, such as LD_PRELOAD, could make this run do anything. */
+    private static Map<String, String> variables(EtcdCommand command) {
+        return command.environment().entrySet().stream()
+                .filter(entry -> entry.getKey().startsWith("ETCD_"))
+                .collect(Collectors.toMap(
+                        Map.Entry::getKey, entry -> entry.getValue().value()));
+    }
+
+    /** Overrides each setting where the unit sets it, so that etcd still rejects a flag beside its variable. */
+    private static Command.Result runWith(
+            NextStart next, Path program, Map<String, String> overrides, Map<String, String> unitVariables)
+            throws IOException {
+        EtcdCommand command = next.command();
+        Map<String, String> variables = new HashMap<>(unitVariables);
+        List<String> arguments = new ArrayList<>();
+        REMOVED.forEach(name -> variables.remove(EtcdSettings.variable(name)));
+        overrides.forEach((name, value) -> {
+            String variable = EtcdSettings.variable(name);
+            boolean hasFlag = command.flags().containsKey(name);
+            if (hasFlag) {
+                arguments.add("--" + name + "=" + value);
+            }
+            if (!hasFlag || command.variable(variable).isPresent()) {
+                variables.put(variable, value);
+            }
+        });
+        boolean skipValue = false;
+        for (String word : command.words().subList(1, command.words().size())) {
+            Matcher flag = FLAG.matcher(word);
+            boolean replaced =
+                    flag.matches() && (overrides.containsKey(flag.group(1)) || REMOVED.contains(flag.group(1)));
+            if (!replaced && (!skipValue || word.startsWith("-"))) {
+                arguments.add(word);
+            }
+            skipValue = replaced && flag.group(2) == null;
+        }
+        return run(next, program, arguments, variables);
+    }
+
+    private static Command.Result run(
+            NextStart next, Path program, List<String> arguments, Map<String, String> variables) throws IOException {
+        List<String> command = new ArrayList<>(next.launcher());
+        command.add(program.toString());
+        command.addAll(arguments);
+        return new Command(
+                        command,
+                        TIMEOUT,
+                        Optional.of(variables),
+                        Optional.of(next.settings().workingDirectory()).filter(Files::isExecutable))
+                .run();
+    }
+
+    private static List<PreflightFinding> rejection(NextStart next, Command.Result result) {
+        List<String> lines =
+                result.stderr().lines().filter(line -> !line.isBlank()).toList();
+        String reason = reason(lines).orElse("exit status " + result.exit());
+        if (reason.contains(NO_DIRECTORY)) {
+            return List.of();
+        }
+        String quoted = reason.substring(0, Math.min(reason.length(), MAX_REASON_LENGTH))
+                .replaceAll("\\p{C}", "?");
+        return List.of(new PreflightFinding(
+                Kind.SETTINGS_REJECTED,
+                "etcd rejects its settings: " + quoted.replaceFirst("\\.$", "") + ".",
+                "Correct them in "
+                        + next.configFile()
+                                .map(file -> file.path().toString())
+                                .orElse("the unit or its environment file (see: systemctl cat " + next.unit() + ")")));
+    }
+
+    /** The cause is in the last line, unless the usage or a stack trace follows it. */
+    private static Optional<String> reason(List<String> lines) {
+        int usage = lines.indexOf("Usage:");
+        return lines.stream()
+                .filter(line -> line.startsWith("panic: "))
+                .findFirst()
+                .or(() -> (usage > 0 ? lines.subList(0, usage) : lines).stream().reduce((first, second) -> second))
+                .map(EtcdProgram::withoutLogFormat);
+    }
+
+    private static String withoutLogFormat(String line) {
+        String fields = JSON_FIELD
+                .matcher(line)
+                .results()
+                .map(field -> field.group(1).replace("\\\"", "\""))
+                .collect(Collectors.joining(": "));
+        // etcd logs every failure to start under this message.
+        return fields.isEmpty()
+                ? LOG_PREFIX.matcher(line).replaceFirst("")
+                : fields.replaceFirst("^discovery failed: ", "");
+    }
+}

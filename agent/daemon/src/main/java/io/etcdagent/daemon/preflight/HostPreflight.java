@@ -1,0 +1,334 @@
+package io.etcdagent.daemon.preflight;
+
+import io.etcdagent.daemon.cluster.ClusterView;
+import io.etcdagent.daemon.discovery.ConfigFile;
+import io.etcdagent.daemon.discovery.ConfigWarnings.Problem;
+import io.etcdagent.daemon.discovery.EtcdCommand;
+import io.etcdagent.daemon.discovery.EtcdSettings;
+import io.etcdagent.daemon.discovery.NextStart;
+import io.etcdagent.daemon.discovery.SourcedValue;
+import io.etcdagent.daemon.etcd.EtcdVersion;
+import io.etcdagent.daemon.etcd.Member;
+import io.etcdagent.daemon.etcd.UrlHost;
+import io.etcdagent.daemon.preflight.PreflightFinding.Kind;
+import io.etcdagent.daemon.storage.AtomicFile;
+import io.etcdagent.daemon.time.Time;
+import io.etcdagent.daemon.unit.JoinSettings;
+import io.etcdagent.daemon.unit.UnitException;
+import java.io.IOException;
+import java.io.InputStream;
+import java.net.URI;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.Comparator;
+import java.util.List;
+import java.util.Optional;
+import java.util.regex.Pattern;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
+
+/** The preflight on a real host. Thread-safe. */
+public final class HostPreflight implements Preflight {
+
+    /** What etcd-agent.service does not show the agent (ProtectHome=, PrivateTmp=), and what only etcd's unit has. */
+    public static final List<Path> SANDBOXED = Stream.of(
+                    "/home", "/root", "/run/user", "/tmp", "/var/tmp", "/run/credentials")
+            .map(Path::of)
+            .toList();
+
+    /** Where systemd looks for a program without a directory (systemd.service(5)). */
+    private static final List<Path> SEARCH_PATH = Stream.of(
+                    "/usr/local/sbin", "/usr/local/bin", "/usr/sbin", "/usr/bin", "/sbin", "/bin")
+            .map(Path::of)
+            .toList();
+
+    /** The flag or the variable in a wrapper, outside of a comment. */
+    private static final Pattern FORCE_NEW_CLUSTER = Pattern.compile(
+            "(?im)^[^#\\n]*(?:-force-new-cluster(?:=[\"']?(?:true|1|t))?|ETCD_FORCE_NEW_CLUSTER=[\"']?(?:true|1|t))(?![\\w=-])");
+
+    private static final int MAX_SCRIPT_BYTES = 64 << 10;
+
+    /** Reads the unit. */
+    public interface Source {
+        NextStart read() throws UnitException;
+    }
+
+    private final Source source;
+    private final Path joinFile;
+    private final List<Path> sandboxed;
+    private final Time time;
+    private final EtcdProgram etcd = new EtcdProgram();
+    private final CertificateCheck certificates;
+    private final DataCheck data;
+
+    /**
+     * Reads nothing yet.
+     *
+     * @param joinFile the file of the {@link JoinSettings}
+     * @param agentCa the CAs with which the agent verifies its member
+     * @param sandboxed the directories in which a file may exist although this process does not find it
+     */
+    public HostPreflight(
+            Source source,
+            Path joinFile,
+            Path stateDirectory,
+            Optional<Path> agentCa,
+            List<Path> sandboxed,
+            Time time) {
+        this.source = source;
+        this.joinFile = joinFile;
+        this.sandboxed = sandboxed;
+        this.time = time;
+        this.certificates = new CertificateCheck(agentCa);
+        this.data = new DataCheck(new AtomicFile(stateDirectory.resolve("wal-directory")), this::isHidden);
+    }
+
+    @Override
+    public synchronized PreflightReport check(ClusterView cluster) {
+        List<PreflightFinding> findings = new ArrayList<>();
+        try {
+            NextStart next = source.read();
+            findings.addAll(checkUnit(next));
+            findings.addAll(checkForceNewCluster(next));
+            findings.addAll(data.check(next, cluster, JoinSettings.isInPlace(joinFile)));
+            if (next.isComplete()) {
+                findings.addAll(checkPeerUrls(next, cluster));
+                findings.addAll(checkIgnored(next));
+            }
+            findings.addAll(askEtcd(next, cluster));
+        } catch (UnitException | IOException e) {
+            findings.add(new PreflightFinding(
+                    Kind.CHECK_FAILED,
+                    "Cannot check etcd's next start: " + e.getMessage() + ".",
+                    "Try again; if it fails again, run: etcd-agent --check-config"));
+        }
+        return new PreflightReport(findings);
+    }
+
+    private boolean isHidden(Path path) {
+        return sandboxed.stream().anyMatch(path::startsWith) && !Files.exists(path);
+    }
+
+    private List<PreflightFinding> checkUnit(NextStart next) {
+        List<PreflightFinding> findings = new ArrayList<>();
+        if (next.reloadNeeded()) {
+            findings.add(new PreflightFinding(
+                    Kind.RELOAD_NEEDED,
+                    "The files of " + next.unit()
+                            + " have changed since systemd read them, so its next start cannot be checked.",
+                    "Run: systemctl daemon-reload"));
+        }
+        // In a wrapper, the config file may be a path inside a container.
+        boolean certain =
+                next.command().isEtcd() && next.command().words().stream().noneMatch(this::namesHiddenFile);
+        for (Problem error : next.errors()) {
+            findings.add(
+                    certain
+                            ? new PreflightFinding(
+                                    Kind.SETTINGS_REJECTED,
+                                    error.what() + ".",
+                                    "Correct the file, or the setting that names it (see: systemctl cat " + next.unit()
+                                            + ")")
+                            : notChecked(error.what()));
+        }
+        next.unreadable().forEach(problem -> findings.add(notChecked(problem.what())));
+        if (!next.command().isEtcd()) {
+            findings.add(notChecked(
+                    next.unit() + " runs etcd through " + next.command().program()));
+        }
+        return findings;
+    }
+
+    private boolean namesHiddenFile(String argument) {
+        return isHidden(Path.of(argument.replaceFirst("^-[^=]*=", "")));
+    }
+
+    private static PreflightFinding notChecked(String reason) {
+        return new PreflightFinding(
+                Kind.NOT_CHECKED,
+                "etcd was not asked to validate its settings: " + reason + ".",
+                "Check changes to them by hand");
+    }
+
+    private static List<PreflightFinding> checkForceNewCluster(NextStart next) throws IOException {
+        String effect = ", so this member would drop all others from the cluster at its next start.";
+        String remedy = "Remove that setting";
+        if (next.settings().on("force-new-cluster")) {
+            return List.of(new PreflightFinding(
+                    Kind.FORCE_NEW_CLUSTER,
+                    next.settings().get("force-new-cluster").orElseThrow().source() + " is set" + effect,
+                    remedy));
+        }
+        if (!next.command().isEtcd()
+                && FORCE_NEW_CLUSTER.matcher(wrapperText(next.command())).find()) {
+            return List.of(new PreflightFinding(
+                    Kind.FORCE_NEW_CLUSTER,
+                    next.command().program() + " in " + next.unit() + " sets force-new-cluster" + effect,
+                    remedy));
+        }
+        if (!next.isComplete()
+                && next.running()
+                        .filter(settings -> settings.on("force-new-cluster"))
+                        .isPresent()) {
+            return List.of(new PreflightFinding(
+                    Kind.FORCE_NEW_CLUSTER,
+                    "etcd is running with force-new-cluster, and the agent cannot see that it was removed" + effect,
+                    remedy + ", then run etcd-agentctl stop and etcd-agentctl start"));
+        }
+        return List.of();
+    }
+
+    private static String wrapperText(EtcdCommand command) throws IOException {
+        String text = String.join(" ", command.words());
+        if (!command.script()) {
+            return text;
+        }
+        try (InputStream script = Files.newInputStream(Path.of(command.program()))) {
+            return text + "\n" + new String(script.readNBytes(MAX_SCRIPT_BYTES), StandardCharsets.ISO_8859_1);
+        }
+    }
+
+    /** The other members reach this one only at the URLs on the member list. */
+    private static List<PreflightFinding> checkPeerUrls(NextStart next, ClusterView cluster) {
+        Optional<Member> member = cluster.localMember();
+        if (member.isEmpty()) {
+            return List.of();
+        }
+        List<URI> listed = member.get().peerUrls();
+        SourcedValue<List<URI>> advertised = next.settings().urls("initial-advertise-peer-urls");
+        if (next.settings().isSet("initial-advertise-peer-urls")
+                && !advertised.value().isEmpty()
+                && Collections.disjoint(listed, advertised.value())) {
+            return List.of(new PreflightFinding(
+                    Kind.PEER_URL_MISMATCH,
+                    "The member list has " + joined(listed) + " for this member, but " + advertised.source() + " is "
+                            + joined(advertised.value()) + ".",
+                    "Set it back. If the address has changed, update the list: etcdctl member update "
+                            + member.get().id().hex() + " --peer-urls=" + joined(advertised.value())));
+        }
+        // Only a change counts, because address translation or a proxy may be in between.
+        if (next.running().isPresent()
+                && listensOn(next.running().get(), listed)
+                && !listensOn(next.settings(), listed)) {
+            return List.of(new PreflightFinding(
+                    Kind.PEER_URL_MISMATCH,
+                    "etcd would no longer listen on its peer URL " + joined(listed) + " ("
+                            + next.settings().urls("listen-peer-urls").source() + ").",
+                    "Set it back"));
+        }
+        return List.of();
+    }
+
+    private static boolean listensOn(EtcdSettings settings, List<URI> peerUrls) {
+        return settings.urls("listen-peer-urls").value().stream()
+                .anyMatch(listen -> peerUrls.stream()
+                        .anyMatch(peer -> peer.getScheme().equals(listen.getScheme())
+                                && UrlHost.port(peer) == UrlHost.port(listen)
+                                && (EtcdSettings.isWildcard(listen)
+                                        || UrlHost.of(peer).equals(UrlHost.of(listen))
+                                        || !UrlHost.of(peer).matches("[\\d.]+"))));
+    }
+
+    private static String joined(List<URI> urls) {
+        return urls.stream().map(URI::toString).collect(Collectors.joining(","));
+    }
+
+    /** With a config file etcd ignores flags and variables (etcdmain/config.go). */
+    private static List<PreflightFinding> checkIgnored(NextStart next) {
+        if (next.configFile().isEmpty()) {
+            return List.of();
+        }
+        ConfigFile file = next.configFile().get();
+        EtcdSettings beside = EtcdSettings.of(next.command(), next.settings().workingDirectory());
+        List<String> ignored = beside.names().stream()
+                .filter(name -> beside.isSet(name) && !name.equals("config-file"))
+                .filter(name -> !beside.get(name)
+                        .orElseThrow()
+                        .value()
+                        .equals(file.settings().get(name)))
+                .map(name -> beside.get(name).orElseThrow().source())
+                .toList();
+        List<PreflightFinding> findings = new ArrayList<>();
+        if (!ignored.isEmpty()) {
+            findings.add(new PreflightFinding(
+                    Kind.IGNORED_SETTINGS,
+                    "Because of its config file, etcd ignores " + String.join(", ", ignored) + ".",
+                    "Move them into " + file.path() + ", or remove them"));
+        }
+        if (!file.misplaced().isEmpty()) {
+            findings.add(
+                    new PreflightFinding(
+                            Kind.IGNORED_SETTINGS,
+                            "etcd ignores " + String.join(", ", file.misplaced()) + " in " + file.path() + ".",
+                            "TLS settings belong under client-transport-security or peer-transport-security, and are named cert-file, key-file and trusted-ca-file in both"));
+        }
+        return findings;
+    }
+
+    private List<PreflightFinding> askEtcd(NextStart next, ClusterView cluster) throws IOException {
+        if (!next.command().isEtcd()) {
+            return List.of();
+        }
+        String name = next.command().program();
+        Path program = SEARCH_PATH.stream()
+                .map(directory -> directory.resolve(name))
+                .filter(Files::exists)
+                .findFirst()
+                .orElse(Path.of(name));
+        if (isHidden(program)) {
+            return List.of(notChecked("the agent's sandbox hides " + program));
+        }
+        if (!Files.isExecutable(program)) {
+            return List.of(new PreflightFinding(
+                    Kind.SETTINGS_REJECTED,
+                    "The program " + program + " does not exist or is not executable.",
+                    "Install etcd there"));
+        }
+        List<PreflightFinding> findings = new ArrayList<>();
+        etcd.version(next, program)
+                .ifPresent(version -> clusterVersion(next, cluster)
+                        .flatMap(current -> checkVersion(program, version, current))
+                        .ifPresent(findings::add));
+        if (!next.isComplete()) {
+            return findings;
+        }
+        List<Path> files = CertificateCheck.files(next.settings());
+        Optional<Path> hidden = files.stream().filter(this::isHidden).findFirst();
+        if (hidden.isPresent()) {
+            findings.add(notChecked("the agent's sandbox hides " + hidden.get()));
+            return findings;
+        }
+        findings.addAll(certificates.check(next.settings(), time.now()));
+        findings.addAll(etcd.validate(next, program, files));
+        return findings;
+    }
+
+    /** A member without data has to match the oldest running member. */
+    private static Optional<EtcdVersion> clusterVersion(NextStart next, ClusterView cluster) {
+        return DataCheck.storedClusterVersion(next.settings())
+                // A new cluster says 3.0 until its members have agreed.
+                .filter(stored -> stored.minor() > 0)
+                .or(() -> cluster.statuses()
+                        .flatMap(status -> EtcdVersion.parse(status.version()).stream())
+                        .min(Comparator.naturalOrder()));
+    }
+
+    /** etcd itself does not refuse a jump over a minor version; the older members panic on what the new one sends. */
+    static Optional<PreflightFinding> checkVersion(Path program, EtcdVersion version, EtcdVersion cluster) {
+        int ahead = version.minor() - cluster.minor();
+        if (version.major() == cluster.major() && (ahead == 0 || ahead == 1)) {
+            return Optional.empty();
+        }
+        String current = cluster.major() + "." + cluster.minor();
+        return Optional.of(new PreflightFinding(
+                Kind.VERSION_SKEW,
+                program + " is etcd " + version + ", but the cluster version is " + current
+                        + (ahead < 0
+                                ? ", which an older etcd cannot run."
+                                : ", and skipping a minor version can crash the other members."),
+                "Install etcd " + current + " or " + cluster.major() + "." + (cluster.minor() + 1) + " as " + program));
+    }
+}
