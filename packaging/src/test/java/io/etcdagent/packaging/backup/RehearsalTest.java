@@ -1,0 +1,51 @@
+package io.etcdagent.packaging.backup;
+
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import io.etcdagent.testkit.Commands;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.List;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+
+/** Runs the rehearsal with stand-ins for etcd's programs, on a backup that has authentication enabled. */
+class RehearsalTest {
+
+    private static final String HASHES_FILES = "case $1 in --help) echo hashkv ;; hashkv) echo '777, 5, -1' ;; esac";
+
+    @TempDir
+    Path directory;
+
+    private String rehearse(String etcdutl, String clusterHash) throws IOException {
+        Commands.script(directory.resolve("etcd"), "exec sleep 60");
+        Commands.script(directory.resolve("etcdctl"), "echo 'Error: etcdserver: user name is empty' >&2; exit 1");
+        Commands.script(directory.resolve("etcdutl"), etcdutl);
+        Commands.script(directory.resolve("df"), "echo 900000 1000000");
+        Files.writeString(directory.resolve("b.db"), "backup");
+        Files.writeString(directory.resolve("rehearsal"), "b.db 5 " + clusterHash + "\n");
+        return Commands.run(List.of(
+                "env",
+                "PATH=" + directory + ":/usr/bin:/bin",
+                "ETCD_AGENT_BACKUP_DIR=" + directory,
+                "STATE_DIRECTORY=" + directory,
+                "sh",
+                "src/packages/backup.d/rehearsal"));
+    }
+
+    @Test
+    void claimsNoComparisonThatItCouldNotMake() throws IOException {
+        String output = rehearse(":", "12345");
+
+        assertTrue(output.contains("not compared"), output);
+    }
+
+    @Test
+    void hashesTheFileIfEtcdutlCan() throws IOException {
+        assertFalse(rehearse(HASHES_FILES, "777").contains("not compared"));
+        assertThrows(IllegalStateException.class, () -> rehearse(HASHES_FILES, "12345"));
+    }
+}
