@@ -198,9 +198,11 @@ build_etcd() (
     export GOFLAGS=-mod=mod CGO_ENABLED=0
     {
         go mod init made/for/this &&
-            go get "go.etcd.io/etcd/server/v3@$version" "go.etcd.io/etcd/etcdctl/v3@$version" &&
+            go get "go.etcd.io/etcd/server/v3@$version" "go.etcd.io/etcd/etcdctl/v3@$version" \
+                "go.etcd.io/etcd/etcdutl/v3@$version" &&
             go build -trimpath -ldflags='-s -w' -o "$work/usr/bin/etcd" go.etcd.io/etcd/server/v3 &&
-            go build -trimpath -ldflags='-s -w' -o "$work/usr/bin/etcdctl" go.etcd.io/etcd/etcdctl/v3
+            go build -trimpath -ldflags='-s -w' -o "$work/usr/bin/etcdctl" go.etcd.io/etcd/etcdctl/v3 &&
+            go build -trimpath -ldflags='-s -w' -o "$work/usr/bin/etcdutl" go.etcd.io/etcd/etcdutl/v3
     } >"$work/log" 2>&1 || { tail -n 10 "$work/log" >&2; return 1; }
     [ -n "$(etcd_version "$work/usr/bin")" ] || return 1
     mkdir -p "$cache/etcd-$minor"

@@ -55,6 +55,8 @@ give_etcd() {
     for program in etcd etcdctl; do
         install -m 0755 "$2/$program" "$(host_root "$1")/usr/bin/$program"
     done
+    # Since 3.5. Since 3.6 it is the only program that restores snapshots.
+    [ ! -x "$2/etcdutl" ] || install -m 0755 "$2/etcdutl" "$(host_root "$1")/usr/bin/etcdutl"
 }
 
 member_settings() {
