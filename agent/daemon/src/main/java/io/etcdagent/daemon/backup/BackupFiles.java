@@ -10,6 +10,7 @@ import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.storage.AtomicFile;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.datadir.CorruptionException;
+import io.etcdagent.datadir.StoredMember;
 import io.etcdagent.datadir.backend.BoltCheck;
 import io.etcdagent.datadir.backend.KeyStore;
 import io.etcdagent.protocol.FileSize;
@@ -42,7 +43,7 @@ import org.slf4j.LoggerFactory;
  * The backups on this node's disk.
  *
  * <p>Invariant: a file with the name of a backup was verified before it got that name. A backup is deleted only when a
- * newer one of the same cluster has just been verified. One that is found damaged later is never deleted, only renamed.
+ * newer one of the same cluster, with no lower revision, has just been verified. One that is found damaged later is never deleted, only renamed.
  */
 public class BackupFiles {
 
@@ -191,10 +192,10 @@ public class BackupFiles {
             Path file = directory.resolve("etcd-" + TIME.format(at) + "-r" + info.revision() + ".db");
             Files.move(unfinished, file, StandardCopyOption.ATOMIC_MOVE);
             AtomicFile.syncDirectoryOf(file);
-            if (deletes) {
-                deleteOld(file, at, member);
-            }
             Backup made = new Backup(file, at, info.revision(), taken.bytes(), false);
+            if (deletes) {
+                deleteOld(made, member);
+            }
             askForRehearsal(made, member, info.compacted());
             return made;
         } catch (EtcdException failure) {
@@ -250,22 +251,43 @@ public class BackupFiles {
     }
 
     /** Deletes backups that are neither among the newest nor young, so that no wrong clock empties the directory. */
-    private void deleteOld(Path newest, Instant now, EtcdConnection member) {
+    private void deleteOld(Backup newest, EtcdConnection member) {
         try {
             Set<String> members = member.members(CALL).members().stream()
                     .map(each -> each.id().hex())
                     .collect(Collectors.toSet());
             List<Backup> others = list().stream()
-                    .filter(backup -> !backup.damaged() && !backup.file().equals(newest))
+                    .filter(backup -> !backup.damaged() && !backup.file().equals(newest.file()))
                     .toList();
             for (Backup old : others.subList(Math.min(keep.newest() - 1, others.size()), others.size())) {
-                if (old.at().isBefore(now.minus(keep.age())) && listsOneOf(members, old.file())) {
+                if (old.at().isBefore(newest.at().minus(keep.age()))
+                        && old.revision() <= newest.revision()
+                        && listsOneOf(members, old.file())) {
                     Files.deleteIfExists(old.file());
                     log.info("deleted the old backup {}", old.file());
                 }
             }
         } catch (IOException | EtcdException failure) {
             log.warn("old backups in {} could not be deleted: {}", directory, failure.toString());
+        }
+    }
+
+    /**
+     * The backups of the same members that have a higher revision than this newer one. etcd derives member IDs from
+     * URLs and token, so a cluster that was created again, empty, has the same ones.
+     */
+    public List<Backup> aheadOf(Backup newest) {
+        try {
+            Set<String> members = KeyStore.read(newest.file(), KeyStore::members).value().members().stream()
+                    .map(StoredMember::id)
+                    .collect(Collectors.toSet());
+            return list().stream()
+                    .filter(old -> !old.damaged() && old.revision() > newest.revision())
+                    .filter(old -> listsOneOf(members, old.file()))
+                    .toList();
+        } catch (IOException | CorruptionException e) {
+            log.warn("cannot compare {} with older backups: {}", newest.file(), e.toString());
+            return List.of();
         }
     }
 

@@ -132,6 +132,9 @@ public final class Backups implements AutoCloseable {
     /** Why the last attempt failed. */
     private volatile Optional<String> trouble = Optional.empty();
 
+    /** Set while the last backup of this node has a lower revision than an older one. */
+    private volatile Optional<String> revisionWarning = Optional.empty();
+
     /** The last request. While it is running, only the loop's thread changes it. */
     private volatile Optional<BackupTask> task = Optional.empty();
 
@@ -410,9 +413,20 @@ public final class Backups implements AutoCloseable {
         Duration took = Duration.ofNanos(time.nanos() - begun);
         log.info("made the backup {}, {}, in {} s", made.file(), FileSize.of(made.bytes()), took.toSeconds());
         trouble = Optional.empty();
+        revisionWarning = describeRevisionDrop(made, files.aheadOf(made));
+        revisionWarning.ifPresent(warning -> log.warn("{}", warning));
         steps.runAll();
         tell(self, made, took);
         return made;
+    }
+
+    private static Optional<String> describeRevisionDrop(Backup made, List<Backup> ahead) {
+        return ahead.stream()
+                .max(Comparator.comparingLong(Backup::revision))
+                .map(highest -> "the cluster may have lost data: the new backup has revision " + made.revision()
+                        + ", but " + highest.file() + " has " + highest.revision()
+                        + ". Backups with a higher revision are not deleted (" + ahead.size()
+                        + "). To go back to that one: etcd-agentctl rebuild --dry-run --backup " + highest.name());
     }
 
     /** Records the backup as the newest one, unless another agent has recorded one meanwhile. */
@@ -486,7 +500,8 @@ public final class Backups implements AutoCloseable {
             throw new SnapshotException(why.get());
         }
         Backup made = backUp();
-        return "made and verified " + made.file() + ", " + FileSize.of(made.bytes()) + ", revision " + made.revision();
+        return "made and verified " + made.file() + ", " + FileSize.of(made.bytes()) + ", revision " + made.revision()
+                + revisionWarning.map(warning -> "; " + warning).orElse("");
     }
 
     private String verify() throws SnapshotException {
@@ -557,7 +572,7 @@ public final class Backups implements AutoCloseable {
         Optional<String> stuck = loop.silence().compareTo(LONGEST_TURN) > 0
                 ? Optional.of("the disk of " + files.directory() + " does not answer")
                 : Optional.empty();
-        return Stream.of(stuck, obstacle, trouble, steps.trouble())
+        return Stream.of(stuck, obstacle, trouble, steps.trouble(), revisionWarning)
                 .flatMap(Optional::stream)
                 .reduce((one, another) -> one + "; " + another);
     }

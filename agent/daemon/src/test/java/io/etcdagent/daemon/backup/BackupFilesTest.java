@@ -126,6 +126,22 @@ class BackupFilesTest {
         files.verify(made);
     }
 
+    /** A cluster that is created again from the same settings has the same member IDs. */
+    @Test
+    void aBackupWithAHigherRevisionThanTheNewOneIsKeptAndReported() throws Exception {
+        Backup real = take();
+        database = new StoreWriter().member(MEMBER.hex()).put("a", "1").write();
+        Backup made = real;
+        for (int count = 0; count < 4; count++) {
+            now = now.plus(HOUR.multipliedBy(10));
+            made = take();
+        }
+
+        assertTrue(Files.exists(real.file()));
+        assertEquals(3, files.list().size(), "the others rotate as usual");
+        assertEquals(List.of(real), files.aheadOf(made));
+    }
+
     /** The checksum matches what the member sent, so only reading the file shows the damage. */
     @Test
     void aDamagedDatabaseMakesNoBackupAndTakesNoneAway() throws Exception {
