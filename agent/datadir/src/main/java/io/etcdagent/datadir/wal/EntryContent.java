@@ -49,6 +49,13 @@ record EntryContent(String what, ByteString key, String detail) {
             Map.entry(1204, "auth-role-revoke-permission"),
             Map.entry(1300, "cluster-version-set"));
 
+    /**
+     * The requests that change no key, user or role: none, v2, range, compaction, lease grant, alarm, lease checkpoint,
+     * logins and reads of users and roles, and the cluster's own attributes.
+     */
+    private static final Set<Integer> WITHOUT_DATA =
+            Set.of(0, V2, 3, 7, 8, 10, 11, 1012, 1013, 1102, 1106, 1107, 1202, 1300, 1301, 1302);
+
     private static final Set<String> V2_METHODS = Set.of("GET", "POST", "PUT", "DELETE", "QGET", "SYNC");
 
     /** @throws IOException if the entry is not as etcd writes it */
@@ -63,6 +70,19 @@ record EntryContent(String what, ByteString key, String detail) {
         return entry.confChange() ? confChange(new ProtoMessage(data)) : request(new ProtoMessage(data));
     }
 
+    /** Whether applying the entry may change a key, a user or a role. One that cannot be decoded may. */
+    static boolean mayChangeData(WalRecord.Entry entry) {
+        if (entry.confChange() || entry.data().isEmpty()) {
+            return !entry.confChange();
+        }
+        try {
+            return !WITHOUT_DATA.contains(
+                    requestField(new ProtoMessage(entry.data().get())));
+        } catch (IOException e) {
+            return true;
+        }
+    }
+
     static EntryContent undecoded(String why) {
         return of("undecoded", why);
     }
@@ -71,12 +91,16 @@ record EntryContent(String what, ByteString key, String detail) {
         return new EntryContent(what, ByteString.EMPTY, detail);
     }
 
-    /** Reads an InternalRaftRequest. It has an id (1), a header (100), and one more field: the request. */
-    private static EntryContent request(ProtoMessage all) throws IOException {
-        int field = all.fields().stream()
+    /** An InternalRaftRequest has an id (1), a header (100), and one more field: the request. */
+    private static int requestField(ProtoMessage all) {
+        return all.fields().stream()
                 .filter(number -> number != 1 && number != 100)
                 .findFirst()
                 .orElse(0);
+    }
+
+    private static EntryContent request(ProtoMessage all) throws IOException {
+        int field = requestField(all);
         if (field == V2) {
             // Before 3.5, the entry is the request of the v2 API itself, and its second field is the method.
             return v2(V2_METHODS.contains(all.text(V2)) ? all : all.message(V2));

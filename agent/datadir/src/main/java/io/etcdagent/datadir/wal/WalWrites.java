@@ -1,0 +1,96 @@
+package io.etcdagent.datadir.wal;
+
+import io.etcdagent.datadir.wal.WalDamage.Etcd;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.util.BitSet;
+import java.util.Optional;
+
+/**
+ * Which entries of a WAL may change keys, users or roles. A backend's consistent index alone does not show what the
+ * backend lacks, because etcd does not save it after every entry that changes nothing.
+ */
+public final class WalWrites {
+
+    /** Bit 0 is the entry at {@link #firstIndex}. */
+    private final BitSet writes = new BitSet();
+
+    private long firstIndex = 1;
+    private long lastIndex;
+    private long lastTerm;
+    private long commitIndex;
+
+    private WalWrites() {}
+
+    /** @throws IOException if the WAL is missing, unreadable, or so corrupt that etcd would refuse it */
+    public static WalWrites read(Path directory, LockTable locks) throws IOException {
+        WalWrites result = new WalWrites();
+        try (WalReader reader = WalReader.open(directory, locks)) {
+            for (Optional<WalRecord> record = reader.next(); record.isPresent(); record = reader.next()) {
+                if (record.get() instanceof WalRecord.Entry entry) {
+                    result.add(entry);
+                } else if (record.get() instanceof WalRecord.HardState state) {
+                    result.commitIndex = state.commit();
+                }
+            }
+            Optional<WalDamage> corruption = reader.damage().filter(damage -> damage.etcd() == Etcd.REFUSES);
+            if (corruption.isPresent()) {
+                throw new IOException(corruption.get().toString());
+            }
+        }
+        return result;
+    }
+
+    /** An entry replaces all entries from its index on (Raft, section 5.3). */
+    private void add(WalRecord.Entry entry) {
+        if (entry.index() < firstIndex || entry.index() > lastIndex + 1) {
+            firstIndex = entry.index();
+        }
+        lastIndex = entry.index();
+        lastTerm = entry.term();
+        int bit = bit(lastIndex);
+        writes.clear(bit, Math.max(bit, writes.length()));
+        writes.set(bit, EntryContent.mayChangeData(entry));
+    }
+
+    /** The last index that the WAL knows to be committed. A start of etcd applies the entries up to it. */
+    public long commitIndex() {
+        return commitIndex;
+    }
+
+    public long lastIndex() {
+        return lastIndex;
+    }
+
+    /** Counts the writes after the first index, up to and including the second. Missing entries count as writes. */
+    public long count(long after, long upTo) {
+        if (upTo <= after) {
+            return 0;
+        }
+        long from = Math.max(after + 1, firstIndex);
+        long to = Math.min(upTo, lastIndex);
+        long present = Math.max(0, to - from + 1);
+        return upTo
+                - after
+                - present
+                + (present == 0 ? 0 : writes.get(bit(from), bit(to) + 1).cardinality());
+    }
+
+    /**
+     * The highest index at which the data is certainly the same as at this one.
+     *
+     * @param latestTerm the cluster's latest term. Uncommitted entries of an earlier one may have been replaced
+     */
+    public long unchangedUpTo(long index, long latestTerm) {
+        long limit = lastTerm >= latestTerm ? lastIndex : Math.min(commitIndex, lastIndex);
+        if (index + 1 < firstIndex || index >= limit) {
+            return index;
+        }
+        int next = writes.nextSetBit(bit(index + 1));
+        return next < 0 ? limit : Math.min(limit, firstIndex + next - 1);
+    }
+
+    private int bit(long index) {
+        return Math.toIntExact(index - firstIndex);
+    }
+}
