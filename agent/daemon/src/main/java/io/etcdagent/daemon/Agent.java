@@ -248,6 +248,8 @@ final class Agent implements AutoCloseable {
                         new MemberData(dataDirectory(), directory, time),
                         new RestoredData(config.member(), config.backups().directory(), platform.etcdPrograms(config)),
                         otherClusters,
+                        rollbacks::highWater,
+                        config.keys().rebuild(),
                         config.member().map(LocalMember::quotaBytes).orElse(OptionalLong.empty()),
                         config.keys().prefix() + "/space-check"),
                 config.verifyTime(),

@@ -1,8 +1,13 @@
 package io.etcdagent.daemon;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import io.etcdagent.protocol.BackupRequest;
+import io.etcdagent.protocol.BackupsView;
+import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.HealthReport.CheckState;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
@@ -11,16 +16,22 @@ import io.etcdagent.protocol.OperationView;
 import io.etcdagent.protocol.client.AgentException;
 import io.etcdagent.testkit.AgentsSetup;
 import io.etcdagent.testkit.Await;
+import io.etcdagent.testkit.Commands;
+import io.etcdagent.testkit.EtcdBinaries;
 import io.etcdagent.testkit.Etcdctl;
 import io.etcdagent.testkit.FaultPoints;
+import io.etcdagent.testkit.FileTree;
 import io.etcdagent.testkit.TestAgent;
 import io.etcdagent.testkit.TestAgents;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.StandardCopyOption;
 import java.time.Duration;
 import java.util.List;
+import java.util.Objects;
 import java.util.concurrent.TimeUnit;
+import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.AfterEach;
@@ -56,6 +67,7 @@ final class AgentsRebuildClusterTest {
 
     @Test
     void whenTwoOfThreeDisksAreLostAnotherMemberJoinsTheClusterThatIsMadeFromTheThird() throws Exception {
+        awaitHighWaterMark();
         loseDisk(second);
         loseDisk(third);
 
@@ -83,12 +95,13 @@ final class AgentsRebuildClusterTest {
         second.breakEtcd();
         third.breakEtcd();
         FaultPoints points = FaultPoints.of(first);
-        points.arm("move-aside.after");
+        points.arm("start.before");
         String held = first.order(rebuild(clusterName()));
         points.awaitReached();
         second.startEtcdAgain();
 
-        assertSucceeded(second.end(ordered(second, rebuild(clusterName()))));
+        assertSucceeded(second.end(
+                ordered(second, overriding(rebuild(clusterName()), "members-lost", "wal-applied", "newest-data"))));
         points.disarm();
         OperationView ended = first.end(held);
 
@@ -126,7 +139,7 @@ final class AgentsRebuildClusterTest {
         Await.until("nothing is left of it", SOON, () -> entries(first.dataDirectory()), List.of("member")::equals);
 
         points.arm("move-aside.after");
-        ordered(first, rebuild(clusterName()));
+        ordered(first, overriding(rebuild(clusterName()), "members-lost", "wal-applied"));
         points.awaitReached();
         for (String next : List.of("start.before", "etcd-start.after", "clear.before")) {
             first.kill();
@@ -151,7 +164,7 @@ final class AgentsRebuildClusterTest {
         first.breakEtcd();
         FaultPoints points = FaultPoints.of(first);
         points.arm("add.after");
-        String recovery = ordered(first, recover(false));
+        String recovery = ordered(first, overriding(recover(false), "data-unusable"));
         points.awaitReached();
         second.breakEtcd();
         third.breakEtcd();
@@ -161,10 +174,229 @@ final class AgentsRebuildClusterTest {
         first.start();
 
         Path snapshot = first.stateDirectory().resolve("snapshots").resolve(recovery + ".db");
-        assertSucceeded(first.end(ordered(first, rebuild(clusterName(), snapshot.toString()))));
+        assertSucceeded(first.end(ordered(
+                first, overriding(rebuild(clusterName(), snapshot.toString()), "members-lost", "newest-data"))));
 
         assertEquals("a value", valueAt(first));
         assertEquals(1, members());
+    }
+
+    @Test
+    @Tag("long")
+    void aWatchResumedAtAnOldRevisionIsNotSilentEvenIfOneBackupIsRestoredTwice() throws Exception {
+        String backup = backUp();
+        second.breakEtcd();
+        third.breakEtcd();
+        OperationRequest request = overriding(rebuild(clusterName(), backup), "members-lost", "newest-data");
+        assertSucceeded(first.end(ordered(first, request)));
+        Etcdctl etcd = new Etcdctl(first.endpoint());
+        write(first, 20);
+        long served = etcd.revision();
+
+        // Nothing is left that remembers the first rebuild.
+        first.terminate();
+        loseDisk(first);
+        Files.delete(first.stateDirectory().resolve("members.json"));
+        Files.deleteIfExists(first.stateDirectory().resolve("high-water.json"));
+        first.startInsteadOfEtcd(failingEtcdBesideItsTools());
+        first.start();
+        Await.until(
+                "its etcd has failed",
+                SOON,
+                () -> first.client().health().node().unit().activeState().matches("failed|inactive"));
+        first.startEtcdAgain();
+        OperationView ended = first.end(ordered(first, request));
+
+        assertSucceeded(ended);
+        assertFalse(ended.message().contains("old data"), ended.message());
+        if (EtcdBinaries.minor() < 5 && etcd.revision() < served) {
+            assertTrue(ended.message().contains("kube-apiserver"), ended.message());
+            return;
+        }
+        assertTrue(etcd.revision() > served);
+        etcd.run("put", "/kept", "after the restore");
+        String watched = assertThrows(
+                        IllegalStateException.class, () -> etcd.run("watch", "/kept", "--rev=" + (served + 1)))
+                .getMessage();
+        assertTrue(String.valueOf(watched).contains("compacted"), watched);
+        backUp();
+    }
+
+    @Test
+    @Tag("long")
+    void aHealthyClusterGoesBackToABackupAndAMemberWithNewerDataJoins() throws Exception {
+        OperationRequest request = rebuild(clusterName(), backUp());
+        write(first, 3);
+        awaitHighWaterMark();
+        assertRefusedBy(request, "no-quorum", "newest-data");
+        second.breakEtcd();
+        third.breakEtcd();
+        assertRefusedBy(request, "newest-data");
+        assertSucceeded(first.end(ordered(first, overriding(request, "newest-data"))));
+
+        String oldCluster = second.client().health().cluster().id();
+        String learner = new Etcdctl(first.endpoint()).addLearner("other", "http://127.0.0.1:1", SOON);
+        assertEquals(
+                OperationState.REFUSED,
+                second.end(ordered(second, recover(false))).state());
+        assertEquals(oldCluster, second.client().health().cluster().id());
+        assertTrue(entries(second.stateDirectory()).stream().noneMatch(name -> name.contains(oldCluster)));
+        new Etcdctl(first.endpoint()).removeMember(learner, SOON);
+
+        second.startEtcdAgain();
+        OperationView joined = second.end(ordered(second, recover(false)));
+        assertSucceeded(joined);
+        assertTrue(joined.message().contains("newer than what the rebuild took"), joined.message());
+        assertEquals(2, members());
+    }
+
+    @Test
+    @Tag("long")
+    void refusesMembersThatOnlyListenAndADamagedBackupWithoutStoppingEtcd() throws Exception {
+        Path backup = first.stateDirectory().resolve("backups").resolve(backUp());
+        long pid = first.etcd().orElseThrow().pid();
+        for (TestAgent agent : List.of(second, third)) {
+            Commands.run(List.of(
+                    "sh", "-c", "kill -STOP " + agent.etcd().orElseThrow().pid()));
+        }
+        assertRefusedBy(overriding(rebuild(clusterName()), "newest-data", "members-lost"), "no-quorum");
+
+        second.breakEtcd();
+        third.breakEtcd();
+        byte[] bytes = Files.readAllBytes(backup);
+        bytes[bytes.length - 1] ^= 1;
+        Files.write(backup, bytes);
+        assertRefusedBy(overriding(rebuild(clusterName(), backup.toString()), "newest-data"), "intact-data");
+
+        assertEquals(pid, first.etcd().orElseThrow().pid());
+    }
+
+    @Test
+    @Tag("long")
+    void refusesDataThatIsBehindItsWalOrTheHighWaterMark() throws Exception {
+        Path backend = first.dataDirectory().resolve("member/snap/db");
+        Path earlier = first.stateDirectory().resolve("backups").resolve(backUp());
+        write(first, 5);
+        first.breakEtcd();
+        write(second, 5);
+        awaitHighWaterMark(second);
+        second.breakEtcd();
+        third.breakEtcd();
+        assertRefusedBy(overriding(rebuild(clusterName()), "wal-applied"), "newest-data");
+
+        // As after a power failure, which loses the backend's last batch.
+        Files.copy(earlier, backend, StandardCopyOption.REPLACE_EXISTING);
+        FileTree before = FileTree.of(first.dataDirectory());
+        assertRefusedBy(overriding(rebuild(clusterName()), "newest-data"), "wal-applied");
+
+        assertEquals(before, FileTree.of(first.dataDirectory()));
+    }
+
+    @Test
+    @Tag("long")
+    void aResumedRebuildGivesUpIfEtcdHasRunSinceTheCopyWasMade() throws Exception {
+        AgentWithFaultPoints.startAsProgram(first);
+        awaitHighWaterMark();
+        second.breakEtcd();
+        third.breakEtcd();
+        FaultPoints points = FaultPoints.of(first);
+        points.arm("move-aside.after");
+        String operation = first.order(overriding(rebuild(clusterName()), "newest-data"));
+        points.awaitReached();
+        first.kill();
+        points.disarm();
+
+        // Without its journal the agent starts etcd, as the rescue timer would.
+        Path journal = first.stateDirectory().resolve("operation.json");
+        Path aside = Files.move(journal, journal.resolveSibling("aside"));
+        first.start();
+        second.startEtcdAgain();
+        second.startAnew();
+        Await.until("the quorum is back", SOON, () -> valueAt(first).equals("a value"));
+        new Etcdctl(first.endpoint()).run("put", "/kept", "acknowledged later");
+        first.terminate();
+        Files.move(aside, journal, StandardCopyOption.REPLACE_EXISTING);
+        first.start();
+
+        Await.until(
+                "the copy is gone",
+                SOON,
+                () -> entries(first.dataDirectory()).stream().noneMatch(name -> name.startsWith("restored")));
+        assertEquals(List.of("member"), entries(first.dataDirectory()));
+        assertEquals(OperationState.FAILED, first.end(operation).state());
+        assertEquals("acknowledged later", valueAt(first));
+        assertEquals(3, members());
+        first.awaitReady();
+    }
+
+    /** An agent looks for the restore program beside the etcd that it finds when it starts. */
+    private Path failingEtcdBesideItsTools() throws IOException {
+        Path directory = Files.createDirectory(first.stateDirectory().resolveSibling("tools"));
+        for (String tool : List.of("etcdctl", "etcdutl")) {
+            Files.createSymbolicLink(
+                    directory.resolve(tool), EtcdBinaries.etcd().resolveSibling(tool));
+        }
+        return Commands.script(directory.resolve("etcd"), "exit 1");
+    }
+
+    private void assertRefusedBy(OperationRequest request, String... gates) throws AgentException {
+        OperationView ended = first.end(ordered(first, request));
+        assertEquals(OperationState.REFUSED, ended.state(), ended.message());
+        assertEquals(
+                List.of(gates),
+                ended.gates().stream().map(GateView::name).toList(),
+                ended.gates().toString());
+    }
+
+    private static OperationRequest overriding(OperationRequest request, String... gates) {
+        return request.withReason("a test").withOverrides(List.of(gates));
+    }
+
+    private static void write(TestAgent agent, int count) {
+        for (int number = 0; number < count; number++) {
+            String key = "/written/" + agent.name() + "/" + number;
+            Await.until(
+                    "a write succeeds",
+                    SOON,
+                    () -> !new Etcdctl(agent.endpoint()).run("put", key, "x").isEmpty());
+        }
+    }
+
+    /** Makes a backup on the first node, and returns its name. */
+    private String backUp() throws AgentException {
+        first.client().beginBackup(new BackupRequest(false));
+        BackupsView view = Await.until(
+                "the backup has ended",
+                SOON,
+                () -> first.client().backups(),
+                backups -> Objects.requireNonNull(backups.task()).state() != OperationState.RUNNING);
+        assertEquals(
+                OperationState.SUCCEEDED, Objects.requireNonNull(view.task()).state(), view.toString());
+        return view.backups().get(0).file();
+    }
+
+    private void awaitHighWaterMark() {
+        awaitHighWaterMark(first);
+    }
+
+    /** Waits until the first agent has recorded the index that this member has now. */
+    private void awaitHighWaterMark(TestAgent member) {
+        long index =
+                number("\"raftIndex\":(\\d+)", new Etcdctl(member.endpoint()).run("endpoint", "status", "-w=json"));
+        Path file = first.stateDirectory().resolve("high-water.json");
+        Await.until(
+                "the mark is recorded",
+                SOON,
+                () -> number("(?s)\"cluster\".*?\"index\":\\s*(\\d+)", Files.readString(file)) >= index);
+    }
+
+    private static long number(String pattern, String text) {
+        return Long.parseLong(Pattern.compile(pattern)
+                .matcher(text)
+                .results()
+                .findFirst()
+                .orElseThrow()
+                .group(1));
     }
 
     private static void loseDisk(TestAgent agent) throws IOException {
@@ -200,8 +432,7 @@ final class AgentsRebuildClusterTest {
         return OperationRequest.of(OperationKind.RECOVER)
                 .withReason("a test")
                 .withSettleSeconds(0.2)
-                .withDryRun(dryRun)
-                .withOverrides(List.of("data-unusable"));
+                .withDryRun(dryRun);
     }
 
     private static void assertADryRunLeavesItInItsCluster(TestAgent agent) throws AgentException {
@@ -210,7 +441,7 @@ final class AgentsRebuildClusterTest {
         OperationView ended = agent.end(ordered(agent, recover(true)));
 
         assertSucceeded(ended);
-        assertTrue(ended.message().contains("would join cluster"), ended.message());
+        assertFalse(ended.gates().isEmpty(), "the gates are checked in the rebuilt cluster");
         assertEquals(cluster, agent.client().health().cluster().id());
     }
 

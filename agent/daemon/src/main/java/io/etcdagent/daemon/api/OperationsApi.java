@@ -49,9 +49,6 @@ public final class OperationsApi implements AgentApi.Operations {
         try {
             if (operations.under(key).isEmpty()) {
                 operations.refuseRegardlessOfGates(request);
-                if (request.kind() == OperationKind.RECOVER && !request.dryRun()) {
-                    operations.followRebuiltCluster();
-                }
                 refuseIfGatesAreClosed(request);
             }
             return operations.submit(request, caller.name(), Duration.ZERO, key);
@@ -70,7 +67,7 @@ public final class OperationsApi implements AgentApi.Operations {
         boolean judgesForItself = wanted.kind() == OperationKind.START
                 || wanted.kind() == OperationKind.CLEAR_ALARM
                 || wanted.kind() == OperationKind.REBUILD;
-        if (wanted.dryRun() || judgesForItself) {
+        if (wanted.dryRun() || judgesForItself || operations.wouldJoinRebuiltCluster(wanted)) {
             return;
         }
         List<GateView> closed;

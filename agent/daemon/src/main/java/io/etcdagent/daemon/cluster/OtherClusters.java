@@ -2,12 +2,14 @@ package io.etcdagent.daemon.cluster;
 
 import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.cluster.ClusterView.OtherCluster;
+import io.etcdagent.daemon.etcd.Alarm;
 import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.etcd.EtcdConnection;
 import io.etcdagent.daemon.etcd.EtcdConnections;
 import io.etcdagent.daemon.etcd.EtcdException;
 import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberList;
+import io.etcdagent.daemon.etcd.MemberStatus;
 import io.etcdagent.daemon.time.Deadline;
 import io.etcdagent.daemon.time.Loop;
 import io.etcdagent.daemon.time.Time;
@@ -39,12 +41,8 @@ import org.slf4j.LoggerFactory;
  */
 public final class OtherClusters implements AutoCloseable {
 
-    /**
-     * What a node runs to join a cluster that was rebuilt on another node. The node's own data is of no use there,
-     * whatever a diagnosis says.
-     */
-    public static final String JOIN = "systemctl stop etcd; etcd-agentctl recover --override data-unusable --reason"
-            + " 'the cluster was rebuilt'";
+    /** What a node runs to join a cluster that was rebuilt on another node, whatever data it has. */
+    public static final String JOIN = "systemctl stop etcd; etcd-agentctl recover --yes";
 
     /** What a node runs whose etcd serves a cluster that is to be given up. Its data is moved aside. */
     public static final String REJOIN =
@@ -302,6 +300,56 @@ public final class OtherClusters implements AutoCloseable {
                 .anyMatch(member -> before.members().stream()
                         .anyMatch(known -> known.name().equals(member.name())
                                 && known.peerUrls().equals(member.peerUrls())));
+    }
+
+    /** Observes another cluster as if this agent belonged to it, without moving the agent there. */
+    public ClusterView preview(MemberList other) {
+        List<MemberObservation> observations = other.members().stream()
+                .map(member -> observe(member, other.clusterId()))
+                .toList();
+        List<Alarm> alarms = List.of();
+        Optional<String> alarmsFailure = Optional.of("no healthy member could be asked");
+        Optional<URI> endpoint = observations.stream()
+                .filter(observation ->
+                        observation.healthy() && !observation.member().learner())
+                .findFirst()
+                .flatMap(MemberObservation::endpoint);
+        try {
+            if (endpoint.isPresent()) {
+                alarms = connections.to(endpoint.get()).alarms(CALL);
+                alarmsFailure = Optional.empty();
+            }
+        } catch (EtcdException e) {
+            alarmsFailure = Optional.of(e.getMessage());
+        }
+        ClusterView own = cluster.get();
+        return new ClusterView(
+                Optional.of(other), Duration.ZERO, own.local(), observations, alarms, alarmsFailure, own.atNanos());
+    }
+
+    private MemberObservation observe(Member member, ClusterId clusterId) {
+        String failure = "it has no client URL at which it responds";
+        for (URI url : member.clientUrls()) {
+            try {
+                EtcdConnection connection = connections.to(url);
+                MemberStatus status = connection.status(CALL);
+                if (status.memberId().equals(member.id()) && status.clusterId().equals(clusterId)) {
+                    if (!status.learner()) {
+                        connection.linearizableRead(CALL);
+                    }
+                    return new MemberObservation(
+                            member, Optional.of(url), Optional.of(status), Optional.empty(), Optional.empty());
+                }
+            } catch (EtcdException e) {
+                failure = e.getMessage();
+            }
+        }
+        return new MemberObservation(
+                member,
+                member.clientUrls().stream().findFirst(),
+                Optional.empty(),
+                Optional.empty(),
+                Optional.of(failure));
     }
 
     /** Moves the agent to that cluster, whatever it has recorded. */

@@ -5,6 +5,7 @@ import io.etcdagent.daemon.cluster.ClusterView.DataLoss;
 import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.coordination.CoordinationException;
 import io.etcdagent.daemon.coordination.VersionedJson;
+import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.etcd.EtcdConnection;
 import io.etcdagent.daemon.etcd.EtcdConnections;
 import io.etcdagent.daemon.etcd.EtcdException;
@@ -129,6 +130,16 @@ public final class RollbackDetector implements AutoCloseable {
         private static long max(long a, long b) {
             return Long.compareUnsigned(a, b) >= 0 ? a : b;
         }
+    }
+
+    /**
+     * How far a cluster certainly got.
+     *
+     * @param isFromThisProcess whether the agent has been running since it last saw the cluster with a quorum
+     */
+    public record HighWater(long term, long index, boolean isFromThisProcess) {
+
+        public static final HighWater NONE = new HighWater(0, 0, false);
     }
 
     /**
@@ -268,6 +279,9 @@ public final class RollbackDetector implements AutoCloseable {
     /** Readable from any thread. */
     private volatile Remembered known;
 
+    /** The cluster that this process last saw with a quorum. Readable from any thread. */
+    private volatile Optional<ClusterId> observedWithQuorum = Optional.empty();
+
     /** How far each member got, according to its agent. Readable from any thread. */
     private volatile Map<MemberId, Mark> marks;
 
@@ -330,6 +344,16 @@ public final class RollbackDetector implements AutoCloseable {
      */
     public Map<MemberId, Mark> marks() {
         return marks;
+    }
+
+    /** How far that cluster got, as far as this agent knows. Needs no quorum. Thread-safe. */
+    public HighWater highWater(ClusterId id) {
+        Remembered now = known;
+        if (!now.clusterId().equals(id.hex())) {
+            return HighWater.NONE;
+        }
+        Mark mark = now.cluster().and(now.own());
+        return new HighWater(mark.term(), mark.index(), observedWithQuorum.equals(Optional.of(id)));
     }
 
     private Map<MemberId, Mark> withOwn(Map<MemberId, Mark> told) {
@@ -516,6 +540,9 @@ public final class RollbackDetector implements AutoCloseable {
                     });
         }
         cluster = cluster.and(most);
+        if (!most.equals(Mark.NONE)) {
+            observedWithQuorum = Optional.of(list.clusterId());
+        }
     }
 
     /** Where a member is after a linearizable read. By then it has everything that was ever committed. */

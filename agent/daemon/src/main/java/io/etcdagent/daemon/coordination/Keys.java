@@ -50,6 +50,11 @@ public record Keys(String prefix) {
         return prefix + "/high-water/";
     }
 
+    /** What the rebuild that created this cluster took. */
+    public String rebuild() {
+        return prefix + "/rebuild";
+    }
+
     /** The prefix of the keys about the cluster's backups. */
     public String backups() {
         return prefix + "/backup/";

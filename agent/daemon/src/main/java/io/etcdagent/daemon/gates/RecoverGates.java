@@ -8,6 +8,7 @@ import static io.etcdagent.daemon.gates.OtherMembers.labels;
 
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.HealthObservation;
+import io.etcdagent.daemon.cluster.OtherClusters;
 import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.etcd.MemberStatus;
@@ -18,6 +19,7 @@ import io.etcdagent.daemon.gates.StopGates.RecordState;
 import io.etcdagent.daemon.unit.ManualCommands;
 import io.etcdagent.daemon.unit.UnitState;
 import io.etcdagent.protocol.FileSize;
+import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.GateView.RetryOption;
 import java.util.List;
 import java.util.Optional;
@@ -121,6 +123,14 @@ public final class RecoverGates {
 
         /** The diagnosis found no known cause. */
         record Unknown(String words) implements FailureCause {}
+    }
+
+    /** The result of member-dead on a node that is to join a rebuilt cluster while its etcd is running. */
+    public static GateView stillInOldCluster() {
+        return closed(
+                        "This node's etcd is still running, with the data of the old cluster.",
+                        "Stop it, and join the rebuilt cluster: " + OtherClusters.JOIN)
+                .of("member-dead", true, Set.of());
     }
 
     /** The member list can be trusted. This node's member need not be alive or on the list. */

@@ -3,9 +3,11 @@ package io.etcdagent.daemon.operation;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.HealthObservation;
 import io.etcdagent.daemon.cluster.OtherClusters;
+import io.etcdagent.daemon.cluster.RollbackDetector.HighWater;
 import io.etcdagent.daemon.cluster.UnitHistory.Boot;
 import io.etcdagent.daemon.coordination.DisruptionRecord;
 import io.etcdagent.daemon.coordination.RestartLock;
+import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.etcd.EtcdConnection;
 import io.etcdagent.daemon.etcd.EtcdConnections;
 import io.etcdagent.daemon.etcd.EtcdFailover;
@@ -63,6 +65,8 @@ public record Dependencies(
      * @param configuredNode this node according to etcd's settings, even if its member is dead or off the member list
      * @param restored makes the data of a new cluster
      * @param clusters other clusters that this node's peers serve
+     * @param highWater how far a cluster got, as far as this agent knows
+     * @param rebuildKey the key of the {@link RebuildRecord}
      * @param quota of etcd's backend file, in bytes; empty if that is not known
      * @param scratchKey written and deleted to see whether a member accepts writes
      */
@@ -73,6 +77,8 @@ public record Dependencies(
             MemberData data,
             RestoredData restored,
             OtherClusters clusters,
+            Function<ClusterId, HighWater> highWater,
+            String rebuildKey,
             OptionalLong quota,
             String scratchKey) {}
 

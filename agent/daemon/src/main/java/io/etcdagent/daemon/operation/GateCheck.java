@@ -148,6 +148,19 @@ public record GateCheck(Dependencies deps) {
                         Optional.of(run.node().member()));
     }
 
+    /**
+     * Checks the gates for a recovery into a rebuilt cluster, before the agent belongs to it. Its lock and its record
+     * are checked afterwards.
+     */
+    List<GateView> beforeJoining(OperationRequest request, ClusterView rebuilt, FailureCause cause) {
+        HealthObservation local = deps.freshLook().get();
+        HealthObservation observation = new HealthObservation(rebuilt, local.unit(), local.unitFailure(), local.at());
+        if (local.unit().filter(unit -> !unit.down()).isPresent()) {
+            return List.of(RecoverGates.stillInOldCluster());
+        }
+        return recoverGates(request, observation, new LockState.Free(), new RecordState.None(), cause);
+    }
+
     /** Checks the gates for an operation that clears NOSPACE. */
     List<GateView> beforeClearingNospace(ClusterView cluster) {
         boolean readable = !cluster.servingVoters().isEmpty();
@@ -256,7 +269,10 @@ public record GateCheck(Dependencies deps) {
     }
 
     private FailureCause cause(HealthObservation seen) {
-        return causeBy(deps.repairs().diagnosis().apply(seen));
+        RebuiltCluster rebuilt = new RebuiltCluster(deps, seen.cluster());
+        return rebuilt.excludesLocalNode()
+                ? rebuilt.cause()
+                : causeBy(deps.repairs().diagnosis().apply(seen));
     }
 
     /** What a diagnosis means for the replacement of the member: its first finding counts. */

@@ -64,6 +64,11 @@ abstract class Operation {
             return new Result(OperationState.FAILED, message, gates, true, Optional.empty());
         }
 
+        /** The same result, with another sentence. It comes first, because the message may end with a command. */
+        Result precededBy(String sentence) {
+            return new Result(state, sentence + " " + message, gates, unfinished, space);
+        }
+
         /** The same result, but with something left for {@link CrashRecovery}. */
         Result butLeft(String what) {
             return new Result(state, message + "; " + what, gates, true, space);

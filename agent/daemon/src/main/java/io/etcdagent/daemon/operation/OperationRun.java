@@ -112,6 +112,11 @@ final class OperationRun {
         this.cancelled = deps.time().signal();
         this.node = node;
         this.entry = entry;
+        if (entry.replacesMember()) {
+            // The journal holds this very operation, which a rebuild may still undo.
+            earlier = Optional.ofNullable(entry.earlier());
+            earlierKnown = true;
+        }
     }
 
     /** The current time in whole seconds, for messages and for file names. */

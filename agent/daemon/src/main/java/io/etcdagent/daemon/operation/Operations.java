@@ -528,9 +528,10 @@ public final class Operations implements AutoRecovery.Requests, AutoCloseable {
         }
     }
 
-    /** Called before a recovery: if the cluster was rebuilt, the member has to join the new one. */
-    public void followRebuiltCluster() {
-        deps.repairs().clusters().follow();
+    /** Whether this is a recovery into a rebuilt cluster. Only the operation can check the gates there. */
+    public boolean wouldJoinRebuiltCluster(OperationRequest request) {
+        return request.kind() == OperationKind.RECOVER
+                && deps.repairs().clusters().rebuilt().isPresent();
     }
 
     /** Continues an interrupted recovery under its old ID, so that its followers see the rest of it. */

@@ -1,19 +1,21 @@
 package io.etcdagent.daemon.operation;
 
-import io.etcdagent.daemon.cluster.ClusterView;
-import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
-import io.etcdagent.daemon.cluster.HealthObservation;
 import io.etcdagent.daemon.cluster.OtherClusters;
 import io.etcdagent.daemon.coordination.CoordinationException;
 import io.etcdagent.daemon.coordination.DisruptionRecord;
+import io.etcdagent.daemon.coordination.VersionedJson;
 import io.etcdagent.daemon.etcd.EtcdConnection;
-import io.etcdagent.daemon.etcd.EtcdConnection.PageRequest;
 import io.etcdagent.daemon.etcd.EtcdException;
-import io.etcdagent.daemon.etcd.KeyPage;
 import io.etcdagent.daemon.etcd.MemberList;
+import io.etcdagent.daemon.etcd.Transaction;
 import io.etcdagent.daemon.gates.Gate;
 import io.etcdagent.daemon.gates.RebuildGates;
 import io.etcdagent.daemon.gates.RebuildGates.DataSource;
+import io.etcdagent.daemon.gates.RebuildGates.WalState;
+import io.etcdagent.daemon.operation.RebuildCheck.BeforeStop;
+import io.etcdagent.daemon.operation.RebuildCheck.Evidence;
+import io.etcdagent.daemon.operation.RebuildCheck.Parameters;
+import io.etcdagent.daemon.operation.RestoredData.Manifest;
 import io.etcdagent.daemon.time.Deadline;
 import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.protocol.GateView;
@@ -21,13 +23,17 @@ import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.Phase;
 import java.io.IOException;
 import java.net.URI;
-import java.nio.charset.StandardCharsets;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
-import java.util.TreeMap;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicLong;
+import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
  * Makes a new cluster of this node alone, from its own data or from a backup, when the quorum of the old one is lost
@@ -38,25 +44,32 @@ import org.jspecify.annotations.Nullable;
  * never accept each other's data. {@link OtherClusters} keeps checking on every node, and reports if there are two
  * clusters.
  *
- * <p>Up to {@link Phase#MOVE_ASIDE} etcd is stopped and nothing else is changed, and any failure starts it again. From
- * there on it cannot be undone, and the agent continues after a restart.
+ * <p>The point of no return is the first rename, in {@link Phase#MOVE_ASIDE}. Right before it the gates are checked
+ * again, also by a restarted agent, and until then any failure leaves the unit and the data as they were. After it the
+ * rebuild only goes forward.
  */
 final class RebuildOperation extends Operation {
 
+    private static final Logger log = LoggerFactory.getLogger(RebuildOperation.class);
+
     private static final Duration CALL = Duration.ofSeconds(5);
     private static final Duration LOOK_AGAIN = Duration.ofMillis(250);
-    private static final int MOST_BYTES = 1 << 20;
 
-    /** The state before anything is done. The members are described for operators. */
-    private record Found(List<GateView> gates, DataSource source, List<String> members) {}
+    private static final String RESTART_CLIENTS = "The installed restore program cannot bump the revision (it can since"
+            + " etcd 3.4.27 and 3.5.10), so revisions may repeat: restart every client that watches etcd, such as"
+            + " kube-apiserver, all controllers and kubelets, Calico, Vitess and APISIX.";
 
     private final RestoredData restored = deps.repairs().restored();
     private final OtherClusters clusters = deps.repairs().clusters();
 
-    /** The backup to restore; empty for the member's own data. */
-    private final Optional<String> backup = Optional.ofNullable(run.request().backup());
+    /** Those of the request. A resumed rebuild has them in its manifest. */
+    private final Parameters parameters = new Parameters(
+            run.request().backup(), run.request().cluster(), run.request().dryRun());
 
-    /** What is wrong with the data; checked once etcd is down. */
+    /** The backup to restore; empty for the member's own data. */
+    private final Optional<String> backup = Optional.ofNullable(parameters.backup());
+
+    /** What is wrong with the data; empty also until it is checked. */
     private Optional<String> damage = Optional.empty();
 
     RebuildOperation(OperationRun run) {
@@ -65,22 +78,23 @@ final class RebuildOperation extends Operation {
 
     @Override
     Result run() throws InterruptedException {
-        if (!run.entry().replacesMember()) {
-            try {
-                prepare();
-                run.commit();
-                run.goOnOnceWritten(Phase.MOVE_ASIDE, "putting the new data in place; the old data is kept");
-            } catch (NotStopped reason) {
-                restored.drop();
-                return run.undoReplacement(reason);
-            } catch (JournalException failure) {
-                // The phase may have been written nevertheless. If not, nothing was changed, and crash recovery will
-                // find that out.
-                return unfinished(failure.getMessage());
-            }
-        }
+        boolean resumed = run.entry().replacesMember();
         try {
+            if (!resumed) {
+                prepare();
+            }
+            if (!run.entry().startBegan() && !restored.hasRenamed(suffix())) {
+                checkBeforeRename();
+            }
             return makeCluster();
+        } catch (NotStopped reason) {
+            restored.drop();
+            Result result = run.undoReplacement(reason);
+            if (resumed && !result.unfinished()) {
+                // An earlier process of the agent may have armed it.
+                run.timerRenewal().disarm();
+            }
+            return result;
         } catch (UnitException | IOException | JournalException failure) {
             return unfinished(failure.getMessage());
         }
@@ -94,12 +108,46 @@ final class RebuildOperation extends Operation {
 
     private void prepare() throws NotStopped, InterruptedException {
         run.begin(Phase.CHECK, "checking the gates");
-        String name = restored.clusterName();
-        if (!name.equals(run.request().cluster())) {
-            throw NotStopped.refused(
-                    "the request must name the cluster, which is " + name + " (ETCD_INITIAL_CLUSTER_TOKEN)", List.of());
+        checkBackup();
+        Evidence evidence = requireOpenGates(parameters, Optional.empty());
+        evidence.situation().peers().forEach(peer -> run.say(peer.describe()));
+        long revision = 0;
+        if (backup.isPresent()) {
+            // A backup that cannot be restored must not cost a stop. Restoring can take long, so the quorum may be
+            // back.
+            revision = restore(evidence);
+            evidence = requireOpenGates(parameters, Optional.empty());
         }
-        requireOpenGates().members().forEach(run::say);
+        stopEtcd();
+        try {
+            List<String> oldFiles = restored.fingerprint();
+            if (backup.isEmpty()) {
+                run.call("check", () -> damage = restored.damage(backup));
+                // Only now is the backend final.
+                evidence = requireOpenGates(parameters, Optional.of(evidence.beforeStop()));
+                revision = restore(evidence);
+            }
+            restored.writeManifest(new Manifest(
+                    parameters,
+                    evidence.beforeStop(),
+                    oldFiles,
+                    evidence.situation().source().revision(),
+                    evidence.situation().lag().sourceIndex().orElse(0),
+                    revision));
+        } catch (IOException e) {
+            throw NotStopped.failed(RestoredData.describe(e) + "; " + run.nothingDone());
+        }
+        run.begin(Phase.MOVE_ASIDE, "checking the gates again, then putting the new data in place");
+    }
+
+    private void checkBackup() throws InterruptedException {
+        // The gate data-source reports a backup that cannot be opened.
+        if (backup.isPresent() && restored.source(backup).isReadable()) {
+            run.call("check", () -> damage = restored.damage(backup));
+        }
+    }
+
+    private void stopEtcd() throws NotStopped {
         run.begin(Phase.STOP, "stopping etcd, which first writes all that it has to its database");
         if (!run.wasKeptDown()) {
             // Restoring can take an hour. If this agent dies meanwhile, etcd is started with its old data.
@@ -110,82 +158,66 @@ final class RebuildOperation extends Operation {
         } catch (UnitException failure) {
             throw NotStopped.failed("etcd could not be stopped; nothing was changed: " + failure.getMessage());
         }
-        run.call("check", () -> damage = restored.damage(backup));
-        if (damage.isPresent()) {
-            // Refused before the long work, unless that is overridden. Otherwise the look after it is enough: each one
-            // waits some seconds for hosts that are gone.
-            requireOpenGates();
-        }
-        run.say("restoring " + restored.source(backup).words() + "; everything written later is lost");
-        try {
-            run.call("restore", () -> restored.make(backup, run.id()));
-        } catch (IOException failure) {
-            throw NotStopped.failed(failure.getMessage() + "; nothing was changed");
-        }
-        // Restoring can take long: by now the quorum may be back, or the cluster may have been rebuilt on another node.
-        requireOpenGates();
     }
 
-    private Found requireOpenGates() throws NotStopped {
-        Found found = look();
-        List<GateView> closed = Gate.closedAmong(found.gates());
+    /** Stages the new data, and returns its revision. */
+    private long restore(Evidence evidence) throws NotStopped, InterruptedException {
+        DataSource source = evidence.situation().source();
+        run.say("restoring " + source.description() + "; " + describeLoss(evidence));
+        long bump =
+                RestoredData.targetRevision(evidence.maxRevision(), deps.time().now()) - source.revision();
+        AtomicLong revision = new AtomicLong();
+        try {
+            run.call("restore", () -> revision.set(restored.make(backup, run.id(), bump)));
+        } catch (IOException e) {
+            throw NotStopped.failed(e.getMessage() + "; " + run.nothingDone());
+        }
+        return revision.get();
+    }
+
+    private static String describeLoss(Evidence evidence) {
+        long entries = evidence.situation().lag().entries()
+                + (evidence.situation().wal() instanceof WalState.Backlog backlog ? backlog.committed() : 0);
+        return "everything written later is lost" + (entries == 0 ? "" : ", at least " + entries + " entries");
+    }
+
+    /** Any amount of time may have passed since the copy was made, and the agent may have been restarted. */
+    private void checkBeforeRename() throws NotStopped, UnitException, IOException, InterruptedException {
+        Manifest manifest = restored.readManifest()
+                .orElseThrow(() -> NotStopped.failed("the restored data is gone; " + run.nothingDone()));
+        requireNoStartSince(manifest);
+        requireOpenGates(manifest.parameters(), Optional.of(manifest.beforeStop()));
+        deps.unit().rescueTimer().disarm();
+        requireNoStartSince(manifest);
+        run.commit();
+    }
+
+    private void requireNoStartSince(Manifest manifest) throws NotStopped, UnitException, IOException {
+        if (!deps.unit().state().down() || !restored.fingerprint().equals(manifest.oldFiles())) {
+            throw NotStopped.failed("etcd has run since the new data was made, and may have accepted writes; "
+                    + run.nothingDone() + "; see whether a rebuild is still needed: etcd-agentctl health");
+        }
+    }
+
+    private Evidence requireOpenGates(Parameters requested, Optional<BeforeStop> beforeStop)
+            throws NotStopped, InterruptedException {
+        Evidence evidence = collectEvidence(requested, beforeStop);
+        List<GateView> closed = Gate.closedAmong(gates(evidence));
         if (!closed.isEmpty()) {
             throw NotStopped.refused("the cluster was not rebuilt: blocked by " + Gate.summary(closed), closed);
         }
-        return found;
+        return evidence;
     }
 
-    private Found look() {
-        HealthObservation seen = deps.freshLook().get();
-        ClusterView cluster = seen.cluster();
-        Map<String, Long> revisions = new TreeMap<>();
-        List<String> members = cluster.observations().stream()
-                .filter(other ->
-                        !cluster.local().equals(Optional.of(other.member().id())))
-                .map(other -> {
-                    String label = other.member().label();
-                    if (other.status().isEmpty()) {
-                        return label + " does not answer; make sure that it is lost, and not only cut off from this"
-                                + " host: it may have newer data";
-                    }
-                    long revision = revision(other);
-                    revisions.put(label, revision);
-                    return label + " answers, and " + RebuildGates.words(revision);
-                })
-                .toList();
-        DataSource source = restored.source(backup);
-        if (backup.isPresent()) {
-            revisions.put(
-                    "this node's own data", restored.source(Optional.empty()).revision());
-        }
-        List<GateView> gates = Gate.check(
-                RebuildGates.GATES,
-                new RebuildGates.Situation(
-                        seen,
-                        OtherClusters.words(clusters.look()),
-                        revisions,
-                        source,
-                        damage,
-                        deps.unit().manualCommands()),
-                GateCheck.overrides(run.request()));
-        return new Found(gates, source, members);
+    private Evidence collectEvidence(Parameters requested, Optional<BeforeStop> beforeStop)
+            throws InterruptedException {
+        CompletableFuture<Evidence> evidence = new CompletableFuture<>();
+        run.call("check", () -> evidence.complete(new RebuildCheck(deps, requested).collect(beforeStop, damage)));
+        return evidence.join();
     }
 
-    /**
-     * The newest revision of a member, which does not change without a quorum. A member that does not report it may
-     * have any revision.
-     */
-    private long revision(MemberObservation member) {
-        byte[] key = deps.repairs().scratchKey().getBytes(StandardCharsets.UTF_8);
-        try {
-            return deps.connections()
-                    .to(member.endpoint().orElseThrow())
-                    .page(new PageRequest(key, new byte[0], 1, 0, true, true), MOST_BYTES, CALL, cancel -> {})
-                    .map(KeyPage::revision)
-                    .orElse(RebuildGates.UNKNOWN);
-        } catch (EtcdException unknown) {
-            return RebuildGates.UNKNOWN;
-        }
+    private List<GateView> gates(Evidence evidence) {
+        return Gate.check(RebuildGates.GATES, evidence.situation(), GateCheck.overrides(run.request()));
     }
 
     // ---- past the point of no return ----
@@ -216,25 +248,58 @@ final class RebuildOperation extends Operation {
                     closed);
         }
         Map<URI, MemberList> others = clusters.look();
-        String made = run.node().label() + " is the first member of the new cluster "
-                + run.node().cluster().hex() + "; the old data is kept: "
-                + restored.kept(suffix());
+        Optional<Manifest> manifest = restored.readManifest();
+        manifest.ifPresent(this::writeRebuildRecord);
+        String outcome = describeOutcome(manifest);
         return run.finish(
                 "removing the rescue timer and what the old cluster has left",
                 () -> {
                     deps.unit().rescueTimer().disarm();
                     deps.unit().joinSettings().clear();
                     removeOldRecord();
+                    restored.drop();
                 },
                 others.isEmpty()
                         ? Result.of(
                                 OperationState.SUCCEEDED,
-                                made + "; now, on each of the other hosts, one after the other: " + OtherClusters.JOIN)
+                                outcome + " Keep the lost hosts off, or their etcd disabled: together they could serve"
+                                        + " the old cluster again. Stop etcd on all other hosts, then let them join"
+                                        + " one at a time: " + OtherClusters.JOIN)
                         : Result.of(
                                 OperationState.FAILED,
-                                made + "; but there is another cluster, " + OtherClusters.words(others)
-                                        + ", and clients may write to both: decide which one stays, and on the hosts of"
-                                        + " the other: " + OtherClusters.JOIN));
+                                outcome + " But there is another cluster, " + OtherClusters.words(others)
+                                        + ", and clients may write to both. Decide which one stays, stop etcd on all"
+                                        + " hosts of the other, then let them join one at a time: "
+                                        + OtherClusters.JOIN));
+    }
+
+    /** @param manifest empty if the agent was restarted during the final cleanup */
+    private String describeOutcome(Optional<Manifest> manifest) throws IOException {
+        List<Path> kept = restored.kept(suffix());
+        return run.node().label() + " is the first member of the new cluster "
+                + run.node().cluster().hex() + "."
+                + manifest.map(staged -> staged.revision() > staged.sourceRevision()
+                                ? " Its revision was bumped from " + staged.sourceRevision() + " to "
+                                        + staged.revision() + ", so watching clients resynchronize without a restart."
+                                : " " + RESTART_CLIENTS)
+                        .orElse("")
+                + (kept.isEmpty()
+                        ? ""
+                        : kept.stream()
+                                .map(Path::toString)
+                                .collect(Collectors.joining(", ", " The old data is kept in ", ".")));
+    }
+
+    /** A failure, for example because of a restored NOSPACE alarm, only costs joining nodes their comparison. */
+    private void writeRebuildRecord(Manifest manifest) {
+        RebuildRecord record =
+                new RebuildRecord(run.node().cluster().hex(), manifest.sourceRevision(), manifest.sourceIndex());
+        try {
+            deps.localMember()
+                    .commit(Transaction.begin().put(deps.repairs().rebuildKey(), VersionedJson.write(record)), CALL);
+        } catch (EtcdException e) {
+            log.warn("cannot write {}: {}", deps.repairs().rebuildKey(), e.getMessage());
+        }
     }
 
     private String suffix() {
@@ -280,19 +345,37 @@ final class RebuildOperation extends Operation {
     /** Checks the gates, and reports what each member has and what would be done. */
     @Override
     Result dryRun() {
+        try {
+            return plan();
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+            return Result.of(OperationState.CANCELLED, "dry run: interrupted");
+        }
+    }
+
+    private Result plan() throws InterruptedException {
         OperationEvents events = run.events();
         events.enter(Phase.CHECK, "checking the gates for a dry run");
-        Found found = look();
-        found.members().forEach(events::say);
-        if (Gate.closedAmong(found.gates()).isEmpty()) {
+        checkBackup();
+        Evidence evidence = collectEvidence(parameters, Optional.empty());
+        evidence.situation().peers().forEach(peer -> events.say(peer.describe()));
+        List<GateView> gates = gates(evidence);
+        if (Gate.closedAmong(gates).isEmpty()) {
             events.enter(
-                    Phase.STOP, "would stop etcd and restore " + found.source().words());
-            events.enter(Phase.MOVE_ASIDE, "would put that in the place of the old data, which is kept");
-            events.enter(
-                    Phase.START,
-                    "would start etcd as the only member of a new cluster; the name of the cluster, to confirm this: "
-                            + restored.clusterName());
+                    Phase.STOP,
+                    "would stop etcd and restore "
+                            + evidence.situation().source().description() + "; " + describeLoss(evidence));
+            try {
+                events.say(
+                        restored.canBumpRevision()
+                                ? "would bump the revision and mark it compacted, so that watching clients resynchronize"
+                                : RESTART_CLIENTS);
+            } catch (IOException e) {
+                return Result.of(OperationState.FAILED, "dry run: " + e.getMessage(), gates);
+            }
+            events.enter(Phase.MOVE_ASIDE, "would put that in place; any old data is kept");
+            events.enter(Phase.START, "would start etcd as the only member of a new cluster");
         }
-        return endOfDryRun(found.gates());
+        return endOfDryRun(gates);
     }
 }

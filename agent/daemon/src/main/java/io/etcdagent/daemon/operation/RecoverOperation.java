@@ -2,6 +2,7 @@ package io.etcdagent.daemon.operation;
 
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
+import io.etcdagent.daemon.cluster.OtherClusters;
 import io.etcdagent.daemon.coordination.CoordinationException;
 import io.etcdagent.daemon.coordination.DisruptionRecord;
 import io.etcdagent.daemon.coordination.DisruptionRecord.Disruption;
@@ -11,6 +12,7 @@ import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.gates.ConfiguredMember;
 import io.etcdagent.daemon.gates.Gate;
+import io.etcdagent.daemon.gates.RecoverGates.FailureCause;
 import io.etcdagent.daemon.operation.ReplacementPlan.Situation;
 import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.protocol.FileSize;
@@ -59,9 +61,16 @@ final class RecoverOperation extends Operation {
         if (run.entry().replacesMember()) {
             return resume();
         }
+        Optional<MemberList> previousCluster = Optional.empty();
         try {
+            previousCluster = followRebuiltCluster();
             stop.joinQueue();
             stop.awaitGates();
+            RebuiltCluster rebuilt = new RebuiltCluster(deps, deps.cluster());
+            Optional<String> warning = previousCluster.isPresent() || rebuilt.excludesLocalNode()
+                    ? rebuilt.newerDataWarning()
+                    : Optional.empty();
+            warning.ifPresent(run::say);
             takeSnapshot();
             writeOrReuseRecord();
             if (!run.wasKeptDown()) {
@@ -75,15 +84,47 @@ final class RecoverOperation extends Operation {
             ReplacementPlan plan = plan();
             // If the member was alive after all, it has just been stopped, so the gates are checked again.
             stop.recheckAndCommit();
-            return replacement.begin(plan);
+            Result result = replacement.begin(plan);
+            return warning.map(result::precededBy).orElse(result);
         } catch (NotStopped reason) {
-            return run.undoReplacement(reason);
+            Result result = run.undoReplacement(reason);
+            stop.leaveQueue();
+            if (!result.unfinished()) {
+                // Otherwise crash recovery still has to remove the record from the rebuilt cluster.
+                previousCluster.ifPresent(deps.repairs().clusters()::belongTo);
+            }
+            return result;
         } finally {
             stop.leaveQueue();
         }
     }
 
     // ---- before anything is changed ----
+
+    /**
+     * If this node's cluster was rebuilt, checks the gates in the new one, and only then moves the agent there.
+     *
+     * @return the cluster to go back to if the recovery ends without a change; empty if the agent was not moved
+     */
+    private Optional<MemberList> followRebuiltCluster() throws NotStopped {
+        OtherClusters clusters = deps.repairs().clusters();
+        Optional<MemberList> rebuilt = clusters.rebuilt();
+        if (rebuilt.isEmpty()) {
+            return Optional.empty();
+        }
+        ClusterView preview = clusters.preview(rebuilt.get());
+        FailureCause cause = new RebuiltCluster(deps, preview).cause();
+        List<GateView> closed = Gate.closedAmong(deps.gates().beforeJoining(run.request(), preview, cause));
+        if (!closed.isEmpty()) {
+            throw NotStopped.refused(run.nothingDone() + ": blocked by " + Gate.summary(closed), closed);
+        }
+        Optional<MemberList> previous = deps.cluster().members();
+        run.failureCause(() -> cause);
+        run.say("joining the rebuilt cluster " + rebuilt.get().clusterId().hex());
+        clusters.belongTo(rebuilt.get());
+        deps.repairs().configuredNode().get().ifPresent(node -> run.setMember(node.cluster(), node.member()));
+        return previous;
+    }
 
     /** Takes a snapshot of a healthy follower if there is one, because the leader has enough to do. */
     private void takeSnapshot() throws NotStopped {
@@ -252,18 +293,17 @@ final class RecoverOperation extends Operation {
     Result dryRun() {
         run.events().enter(Phase.CHECK, "checking the gates for a dry run");
         Optional<MemberList> rebuilt = deps.repairs().clusters().rebuilt();
+        List<GateView> gates;
+        ClusterView cluster;
         if (rebuilt.isPresent()) {
-            // Only an agent that belongs to that cluster can check the gates there, and a dry run does not move this
-            // agent to it.
-            return Result.of(
-                    OperationState.SUCCEEDED,
-                    "dry run: this node would join cluster "
-                            + rebuilt.get().clusterId().hex()
-                            + ", which its own was rebuilt as; the gates are checked when the recovery begins; "
-                            + run.nothingDone());
+            cluster = deps.repairs().clusters().preview(rebuilt.get());
+            run.say("would join the rebuilt cluster "
+                    + rebuilt.get().clusterId().hex());
+            gates = deps.gates().beforeJoining(run.request(), cluster, new RebuiltCluster(deps, cluster).cause());
+        } else {
+            gates = deps.gates().dryRun(run.request());
+            cluster = deps.cluster();
         }
-        List<GateView> gates = deps.gates().dryRun(run.request());
-        ClusterView cluster = deps.cluster();
         deps.configured()
                 .get()
                 .filter(configured -> cluster.members().isPresent())

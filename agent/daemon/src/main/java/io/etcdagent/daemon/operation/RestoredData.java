@@ -1,14 +1,23 @@
 package io.etcdagent.daemon.operation;
 
+import io.avaje.jsonb.Json;
+import io.etcdagent.daemon.coordination.CoordinationException;
+import io.etcdagent.daemon.coordination.VersionedJson;
 import io.etcdagent.daemon.discovery.LocalMember;
 import io.etcdagent.daemon.discovery.SourcedValue;
+import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.gates.RebuildGates.DataSource;
 import io.etcdagent.daemon.storage.AtomicFile;
 import io.etcdagent.daemon.storage.DataDirectory;
 import io.etcdagent.datadir.Corruption;
 import io.etcdagent.datadir.CorruptionException;
+import io.etcdagent.datadir.MemberFiles;
 import io.etcdagent.datadir.StoredMember;
 import io.etcdagent.datadir.backend.KeyStore;
+import io.etcdagent.datadir.wal.LockTable;
+import io.etcdagent.datadir.wal.WalReader;
+import io.etcdagent.datadir.wal.WalRecord;
+import io.etcdagent.datadir.wal.WalWrites;
 import io.etcdagent.protocol.FileSize;
 import io.etcdagent.systemd.Command;
 import java.io.IOException;
@@ -50,6 +59,34 @@ public final class RestoredData {
      */
     private static final String MADE = "restored-by-etcd-agent";
 
+    /** The file in that directory that says what was staged. Without it, nothing is put in place. */
+    private static final String MANIFEST = "manifest.json";
+
+    private static final Duration HELP_TIMEOUT = Duration.ofSeconds(30);
+
+    /** More than etcd can write in that time. The result stays below 2^53, which clients in any language can hold. */
+    private static final long REVISIONS_PER_MILLISECOND = 100;
+
+    /** What etcd's own guide recommends. */
+    private static final long FALLBACK_BUMP = 1_000_000_000;
+
+    /**
+     * What a restarted agent needs to continue a rebuild.
+     *
+     * @param oldFiles the {@linkplain #fingerprint fingerprint} of the member's data once etcd was down
+     * @param sourceRevision the revision before the bump
+     * @param sourceIndex the last raft entry of the old cluster that the source covers
+     * @param revision the revision at which the new cluster starts
+     */
+    @Json
+    public record Manifest(
+            RebuildCheck.Parameters parameters,
+            RebuildCheck.BeforeStop beforeStop,
+            List<String> oldFiles,
+            long sourceRevision,
+            long sourceIndex,
+            long revision) {}
+
     private final Optional<LocalMember> member;
     private final Path backups;
     private final List<Path> programs;
@@ -69,11 +106,55 @@ public final class RestoredData {
 
     // ---- the source ----
 
-    /** The name that the cluster was given when it was created. */
-    String clusterName() {
+    /** The token that the cluster was given when it was created; empty if that is etcd's default. */
+    Optional<String> clusterToken() {
         return member.flatMap(known -> known.settings().get("initial-cluster-token"))
                 .map(SourcedValue::value)
-                .orElse("etcd-cluster");
+                .filter(token -> !token.isEmpty() && !token.equals("etcd-cluster"));
+    }
+
+    /** The peer URLs of the other members, according to etcd's settings. */
+    List<URI> configuredPeerUrls() {
+        return member.stream()
+                .flatMap(local -> local.initialPeerUrls().stream()
+                        .filter(url -> !local.peerUrls().contains(url)))
+                .toList();
+    }
+
+    WalWrites readWal() throws IOException {
+        return WalWrites.read(walDirectory(), LockTable.ofKernel());
+    }
+
+    /** The cluster that the member's data belongs to; empty if there is no WAL that says so. */
+    Optional<ClusterId> localClusterId() {
+        try (WalReader reader = WalReader.open(walDirectory(), LockTable.ofKernel())) {
+            return reader.next().orElse(null) instanceof WalRecord.Metadata metadata
+                    ? Optional.of(new ClusterId(metadata.clusterId()))
+                    : Optional.empty();
+        } catch (IOException e) {
+            return Optional.empty();
+        }
+    }
+
+    private Path walDirectory() throws IOException {
+        return known().walDirectory().orElse(directory().resolve("member/wal"));
+    }
+
+    /** Size and modification time of the member's backend and WAL. Every start of etcd on them changes the result. */
+    List<String> fingerprint() throws IOException {
+        List<Path> files = new ArrayList<>(List.of(file(Optional.empty())));
+        if (Files.isDirectory(walDirectory())) {
+            for (String segment : MemberFiles.segments(walDirectory())) {
+                files.add(walDirectory().resolve(segment));
+            }
+        }
+        List<String> stamps = new ArrayList<>();
+        for (Path file : files) {
+            if (Files.exists(file)) {
+                stamps.add(file + " " + Files.size(file) + " " + Files.getLastModifiedTime(file));
+            }
+        }
+        return stamps;
     }
 
     /**
@@ -85,25 +166,26 @@ public final class RestoredData {
         try {
             Path file = file(backup);
             KeyStore.Info info = KeyStore.read(file, KeyStore::info).value();
+            List<StoredMember> members =
+                    KeyStore.read(file, KeyStore::members).value().members();
             // The names of the members distinguish the backups of several clusters.
-            List<String> members = KeyStore.read(file, KeyStore::members).value().members().stream()
-                    .map(StoredMember::name)
-                    .distinct()
-                    .toList();
+            List<String> names =
+                    members.stream().map(StoredMember::name).distinct().toList();
+            long index = info.consistentIndex().orElse(0);
             return new DataSource(
-                    file + ": revision " + info.revision() + ", from members " + members + ", last modified at "
+                    file + ": revision " + info.revision() + ", from members " + names + ", index " + index
+                            + ", last modified at "
                             + Files.getLastModifiedTime(file).toInstant().truncatedTo(ChronoUnit.SECONDS),
                     info.revision(),
+                    index,
+                    members.stream().map(StoredMember::id).collect(Collectors.toSet()),
                     obstacle(info));
         } catch (IOException | CorruptionException unusable) {
-            return new DataSource(
-                    "",
-                    0,
-                    Optional.of("There is no usable data: " + words(unusable) + "."
-                            + (backup.isPresent()
-                                    ? " The agent reads what etcd's user may read, and sees nothing of /tmp, /home and"
-                                            + " /root."
-                                    : "")));
+            return DataSource.unreadable("There is no usable data: " + describe(unusable) + "."
+                    + (backup.isPresent()
+                            ? " The agent reads what etcd's user may read, and sees nothing of /tmp, /home and"
+                                    + " /root."
+                            : ""));
         }
     }
 
@@ -116,7 +198,7 @@ public final class RestoredData {
         } catch (CorruptionException damaged) {
             return Optional.of(damaged.corruption().toString());
         } catch (IOException unreadable) {
-            return Optional.of(words(unreadable));
+            return Optional.of(describe(unreadable));
         }
     }
 
@@ -124,7 +206,7 @@ public final class RestoredData {
         return backup.isPresent() ? backups.resolve(backup.get()) : directory().resolve("member/snap/db");
     }
 
-    private static String words(Exception failure) {
+    static String describe(Exception failure) {
         return failure instanceof NoSuchFileException missing
                 ? missing.getFile() + " does not exist"
                 : failure instanceof AccessDeniedException closed
@@ -182,23 +264,48 @@ public final class RestoredData {
         return member.orElseThrow(() -> new IOException("it is not known how etcd is set up on this host"));
     }
 
+    /** Asks the installed program whether it can bump the revision, as it can since etcd 3.4.27 and 3.5.10. */
+    boolean canBumpRevision() throws IOException {
+        List<String> argv = restoreCommand();
+        argv.add("--help");
+        Command.Result help = new Command(argv, HELP_TIMEOUT).run();
+        if (!help.succeeded()) {
+            throw new IOException(String.join(" ", argv) + " failed with exit status " + help.exit());
+        }
+        String options = help.stdout() + help.stderr();
+        return options.contains("--bump-revision") && options.contains("--mark-compacted");
+    }
+
     /**
-     * Makes the data, which can take long. etcd must be down. The member's own data is not touched.
+     * The revision at which a new cluster starts. It follows the clock, because a fixed bump repeats revisions if the
+     * same backup is restored twice, and every record of the first time may be lost with the disks.
+     *
+     * @param maxKnown the highest revision that the old cluster is known to have reached
+     */
+    static long targetRevision(long maxKnown, Instant now) {
+        long byClock = now.toEpochMilli() * REVISIONS_PER_MILLISECOND;
+        return byClock > Math.max(maxKnown, FALLBACK_BUMP) ? byClock : maxKnown + FALLBACK_BUMP;
+    }
+
+    private List<String> restoreCommand() throws IOException {
+        Path program = program().orElseThrow(() -> new IOException("neither etcdutl nor etcdctl is installed"));
+        return new ArrayList<>(List.of("env", "ETCDCTL_API=3", program.toString(), "snapshot", "restore"));
+    }
+
+    /**
+     * Makes the data, which can take long. The member's own data is not touched; if it is the source, etcd must be
+     * down.
      *
      * @param token must be new each time, because the IDs of cluster and member are derived from it
+     * @param bump what to add to the revision, if the program can
+     * @return the revision of the new data
      * @throws IOException with a message for operators
      */
-    void make(Optional<String> backup, String token) throws IOException {
+    long make(Optional<String> backup, String token, long bump) throws IOException {
         drop();
         Path file = file(backup);
-        List<String> words = new ArrayList<>(List.of(
-                "env",
-                "ETCDCTL_API=3",
-                program()
-                        .orElseThrow(() -> new IOException("etcdctl is not installed"))
-                        .toString(),
-                "snapshot",
-                "restore",
+        List<String> words = restoreCommand();
+        words.addAll(List.of(
                 file.toString(),
                 // A member's own database has no such hash, and all of the data was just checked.
                 "--skip-hash-check=true",
@@ -209,9 +316,14 @@ public final class RestoredData {
                         + known().peerUrls().stream().map(URI::toString).collect(Collectors.joining(",")),
                 "--data-dir=" + directory().resolve(MADE)));
         ownLog().ifPresent(wal -> words.add("--wal-dir=" + madeFor(wal)));
+        if (canBumpRevision()) {
+            // A client that resumes a watch then gets an error and reads everything again, instead of missing events.
+            words.addAll(List.of("--bump-revision=" + bump, "--mark-compacted"));
+        }
+        Path backend = directory().resolve(MADE).resolve("member/snap/db");
         Command.Result result = new Command(words, RESTORE_WITHIN).run();
         // Moving the old data aside cannot be undone, so the new data must exist before that.
-        if (!result.succeeded() || !Files.exists(directory().resolve(MADE).resolve("member/snap/db"))) {
+        if (!result.succeeded() || !Files.exists(backend)) {
             throw new IOException(file + " could not be restored: "
                     + result.stderr()
                             .lines()
@@ -219,6 +331,35 @@ public final class RestoredData {
                             .findFirst()
                             .orElse("exit status " + result.exit()));
         }
+        try {
+            return KeyStore.read(backend, KeyStore::info).value().revision();
+        } catch (CorruptionException e) {
+            throw new IOException("the data restored from " + file + " is unreadable: " + e.getMessage(), e);
+        }
+    }
+
+    /** Marks the new data as complete. */
+    void writeManifest(Manifest manifest) throws IOException {
+        manifestFile().write(VersionedJson.write(manifest));
+        AtomicFile.syncDirectoryOf(directory().resolve(MADE));
+    }
+
+    /** Empty if no complete data was made, or if it was dropped. */
+    Optional<Manifest> readManifest() throws IOException {
+        AtomicFile file = manifestFile();
+        Optional<String> json = file.read();
+        try {
+            return json.isEmpty()
+                    ? Optional.empty()
+                    : Optional.of(VersionedJson.read(
+                            json.get(), Manifest.class, file.path().toString()));
+        } catch (CoordinationException e) {
+            throw new IOException(e.getMessage(), e);
+        }
+    }
+
+    private AtomicFile manifestFile() throws IOException {
+        return new AtomicFile(directory().resolve(MADE).resolve(MANIFEST));
     }
 
     /** The directory of the member's WAL, if it is not in the data directory. */
@@ -234,6 +375,8 @@ public final class RestoredData {
     /** Deletes restored data that is not needed. */
     void drop() {
         try {
+            // First, so that partly deleted data is never taken for data that is partly in place.
+            manifestFile().remove();
             delete(directory().resolve(MADE));
             Optional<Path> wal = ownLog();
             if (wal.isPresent()) {
@@ -264,10 +407,7 @@ public final class RestoredData {
      * @param suffix for the names of the old data
      */
     void putInPlace(String suffix) throws IOException {
-        Path data = directory();
-        Map<Path, Path> places = new LinkedHashMap<>();
-        places.put(data.resolve(MADE).resolve("member"), data.resolve("member"));
-        ownLog().ifPresent(wal -> places.put(madeFor(wal), wal));
+        Map<Path, Path> places = destinations();
         for (Map.Entry<Path, Path> each : places.entrySet()) {
             Path place = each.getValue();
             // An etcd that was started in between may have left something too.
@@ -281,15 +421,35 @@ public final class RestoredData {
                 AtomicFile.syncDirectoryOf(each.getValue());
             }
         }
-        Files.deleteIfExists(data.resolve(MADE));
     }
 
-    /** What was moved aside, for an operator. */
-    String kept(String suffix) {
-        try {
-            return directory().resolve("member") + "." + suffix + "-*";
-        } catch (IOException unknown) {
-            return "etcd's data directory";
+    /** Where each directory of the new data belongs. */
+    private Map<Path, Path> destinations() throws IOException {
+        Map<Path, Path> destinations = new LinkedHashMap<>();
+        destinations.put(
+                directory().resolve(MADE).resolve("member"), directory().resolve("member"));
+        ownLog().ifPresent(wal -> destinations.put(madeFor(wal), wal));
+        return destinations;
+    }
+
+    /** Whether {@link #putInPlace} has renamed anything yet. That is the point of no return of a rebuild. */
+    boolean hasRenamed(String suffix) throws IOException {
+        return !kept(suffix).isEmpty()
+                || (readManifest().isPresent()
+                        && destinations().keySet().stream().anyMatch(Files::notExists));
+    }
+
+    /** What was moved aside; nothing if the member had no data. */
+    List<Path> kept(String suffix) throws IOException {
+        List<Path> kept = new ArrayList<>();
+        for (Path destination : destinations().values()) {
+            String prefix = destination.getFileName() + "." + suffix + "-";
+            for (int number = 1;
+                    Files.exists(destination.resolveSibling(prefix + number), LinkOption.NOFOLLOW_LINKS);
+                    number++) {
+                kept.add(destination.resolveSibling(prefix + number));
+            }
         }
+        return kept;
     }
 }

@@ -1,147 +1,231 @@
 package io.etcdagent.daemon.gates;
 
+import static io.etcdagent.daemon.cluster.Liveness.ALIVE;
+import static io.etcdagent.daemon.cluster.Liveness.DEAD;
+import static io.etcdagent.daemon.cluster.Liveness.UNKNOWN;
 import static io.etcdagent.daemon.testing.SampleCluster.id;
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertNull;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import io.etcdagent.daemon.cluster.Liveness;
+import io.etcdagent.daemon.cluster.OtherClusters;
 import io.etcdagent.daemon.etcd.ClusterId;
+import io.etcdagent.daemon.gates.RebuildGates.Confirmation;
 import io.etcdagent.daemon.gates.RebuildGates.DataSource;
+import io.etcdagent.daemon.gates.RebuildGates.Lag;
+import io.etcdagent.daemon.gates.RebuildGates.LocalState;
+import io.etcdagent.daemon.gates.RebuildGates.Peer;
 import io.etcdagent.daemon.gates.RebuildGates.Situation;
+import io.etcdagent.daemon.gates.RebuildGates.WalState;
 import io.etcdagent.daemon.testing.SampleCluster;
 import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.GateView.RetryOption;
 import java.time.Duration;
 import java.util.List;
-import java.util.Map;
 import java.util.Optional;
+import java.util.OptionalLong;
 import java.util.Set;
 import org.junit.jupiter.api.Test;
 
+/** Each test changes one thing about a survivor with the newest data, whose two peers are dead. */
 class RebuildGatesTest {
-
-    private static final DataSource OWN = new DataSource("/data/member/snap/db: revision 41", 41, Optional.empty());
 
     private SampleCluster cluster =
             SampleCluster.of(3).readFails(1).silent(2).silent(3).listAge(Duration.ofMinutes(5));
-    private String others = "";
-    private Map<String, Long> revisions = Map.of();
-    private DataSource source = OWN;
+    private Optional<String> otherClusters = Optional.empty();
+    private List<Peer> peers = List.of(silent(DEAD), silent(DEAD));
+    private LocalState local = new LocalState(true, true, OptionalLong.of(41));
+    private DataSource source = new DataSource("db", 41, 50, Set.of(), Optional.empty());
+    private Lag lag = new Lag(OptionalLong.of(50), 50);
+    private WalState wal = new WalState.Backlog(0, 0);
     private Optional<String> damage = Optional.empty();
+    private Confirmation confirmation = new Confirmation("1f", Optional.of("1f"), false);
 
-    private List<GateView> closed(String... overrides) {
-        Situation now = new Situation(cluster.seen(), others, revisions, source, damage, SampleCluster.BY_HAND);
-        return Gate.closedAmong(Gate.check(RebuildGates.GATES, now, Set.of(overrides)));
+    private static Peer silent(Liveness liveness) {
+        return new Peer("peer", true, liveness, OptionalLong.empty(), OptionalLong.empty());
     }
 
-    private GateView onlyClosed() {
-        List<GateView> closed = closed();
-        assertEquals(1, closed.size(), closed.toString());
-        return closed.get(0);
+    private static Peer responding(long revision) {
+        return new Peer("peer", true, ALIVE, OptionalLong.of(50), OptionalLong.of(revision));
+    }
+
+    private List<GateView> failed(Set<String> overrides) {
+        Situation now = new Situation(
+                cluster.seen(),
+                otherClusters,
+                peers,
+                local,
+                source,
+                lag,
+                wal,
+                damage,
+                confirmation,
+                SampleCluster.BY_HAND);
+        return Gate.closedAmong(Gate.check(RebuildGates.GATES, now, overrides));
+    }
+
+    private void assertPasses() {
+        assertEquals(List.of(), failed(Set.of()));
+    }
+
+    private GateView assertNoOverrideHelps(String name) {
+        List<GateView> failed = failed(Gate.overridable(RebuildGates.GATES));
+        assertEquals(name, Gate.joinedNames(failed));
+        return failed.get(0);
+    }
+
+    private GateView assertSuggestsOverride(String name) {
+        List<GateView> failed = failed(Set.of());
+        assertEquals(name, Gate.joinedNames(failed));
+        assertEquals(RetryOption.override(name), failed.get(0).retryWith());
+        assertEquals(List.of(), failed(Set.of(name)));
+        return failed.get(0);
+    }
+
+    private void fiveMembers(Peer survivor) {
+        cluster = SampleCluster.of(5).readFails(1).silent(2).silent(3).silent(4).silent(5);
+        peers = List.of(survivor, silent(DEAD), silent(DEAD), silent(DEAD));
     }
 
     @Test
-    void theNewestOfAClusterWithoutAQuorumCanBeMadeTheFirstOfANewOne() {
-        revisions = Map.of("m2", 41L, "m3", 40L);
-
-        assertEquals(List.of(), closed());
-    }
-
-    @Test
-    void aHostThatHasLostAllMemoryOfItsClusterCan() {
-        cluster = SampleCluster.of(3).noList();
-
-        assertEquals(List.of(), closed());
+    void theNewestSurvivorPasses() {
+        assertPasses();
+        fiveMembers(responding(41));
+        assertPasses();
     }
 
     @Test
     void aClusterWithAQuorumIsNotRebuilt() {
         cluster = SampleCluster.lost(3);
 
-        GateView gate = onlyClosed();
-
-        assertEquals("no-quorum", gate.name());
-        assertEquals(
-                "The cluster has a quorum: m2 (8000000000000002), m3 (8000000000000003) can read through it.",
-                gate.evidence());
-        assertTrue(String.valueOf(gate.remedy()).contains("etcd-agentctl recover"), gate.toString());
+        assertNull(assertNoOverrideHelps("no-quorum").retryWith());
     }
 
-    /** For example with disks that hang for a moment, or with peers that do not trust each other's certificates. */
+    /** They refuse the agent's certificate or login, or only listen. */
     @Test
-    void aClusterWhoseVotersAnswerIsNotLost() {
-        cluster.alive(2).readFails(2);
+    void aQuorumOfRunningVotersIsNotLostEvenIfNoneResponds() {
+        peers = List.of(silent(ALIVE), silent(DEAD));
+        assertNoOverrideHelps("no-quorum");
 
-        GateView gate = onlyClosed();
+        peers = List.of(silent(ALIVE), silent(ALIVE));
+        local = new LocalState(false, true, OptionalLong.empty());
+        assertNoOverrideHelps("no-quorum");
 
-        assertEquals("no-quorum", gate.name());
-        assertTrue(gate.evidence().startsWith("2 of 3 voters answer. "), gate.toString());
+        cluster = SampleCluster.of(3).noList();
+        assertNoOverrideHelps("no-quorum");
     }
 
     @Test
-    void whoDoesNotTellItsRevisionMayHaveNewerData() {
-        revisions = Map.of("m2", RebuildGates.UNKNOWN);
+    void aRunningLearnerMakesNoQuorumButMayHaveNewerData() {
+        peers = List.of(
+                silent(DEAD), silent(DEAD), new Peer("l", false, ALIVE, OptionalLong.empty(), OptionalLong.empty()));
 
-        GateView gate = onlyClosed();
+        assertSuggestsOverride("newest-data");
+    }
 
-        assertEquals("newest-data", gate.name());
-        assertTrue(gate.evidence().contains("m2 does not tell its revision"), gate.toString());
+    @Test
+    void anUnreachableVoterIsNotDead() {
+        peers = List.of(silent(UNKNOWN), silent(DEAD));
+
+        assertSuggestsOverride("members-lost");
+    }
+
+    @Test
+    void aNodeThatWasDownCannotKnowWhatTheOthersCommitted() {
+        local = new LocalState(true, false, OptionalLong.of(41));
+        assertSuggestsOverride("members-lost");
+
+        cluster = SampleCluster.of(3).noList();
+        assertSuggestsOverride("members-lost");
+    }
+
+    @Test
+    void aSurvivorThatListensButDoesNotRespondMayHaveNewerData() {
+        fiveMembers(silent(ALIVE));
+
+        assertSuggestsOverride("newest-data");
+    }
+
+    @Test
+    void aHigherRevisionOfAPeerOrOfTheLocalDataIsLostOnlyByOverride() {
+        fiveMembers(responding(42));
+        assertSuggestsOverride("newest-data");
+
+        fiveMembers(responding(41));
+        local = new LocalState(true, true, OptionalLong.of(42));
+        assertSuggestsOverride("newest-data");
+    }
+
+    @Test
+    void theLossIsStatedInEntries() {
+        lag = new Lag(OptionalLong.of(22), 134);
+        assertTrue(assertSuggestsOverride("newest-data").evidence().contains("112"));
+
+        // A backup from before the last rebuild has none of this cluster's entries.
+        lag = new Lag(OptionalLong.empty(), 17);
+        assertTrue(assertSuggestsOverride("newest-data").evidence().contains("17"));
+    }
+
+    @Test
+    void committedWritesThatAreOnlyInTheWalAreLostOnlyByOverride() {
+        wal = new WalState.Backlog(28, 0);
+        assertSuggestsOverride("wal-applied");
+
+        wal = new WalState.Unreadable("it is missing");
+        assertSuggestsOverride("wal-applied");
+
+        wal = new WalState.Backlog(0, 2);
+        assertPasses();
     }
 
     @Test
     void aClusterThatWasRebuiltElsewhereIsJoined() {
-        others = "cluster 1f at http://127.0.0.2:2379";
+        otherClusters = Optional.of("cluster 1f at http://127.0.0.2:2379");
 
-        GateView gate = onlyClosed();
-
-        assertEquals("no-quorum", gate.name());
-        assertEquals("This node's peers serve another cluster: cluster 1f at http://127.0.0.2:2379.", gate.evidence());
-        assertTrue(String.valueOf(gate.remedy()).contains("etcd-agentctl recover --override"), gate.toString());
+        assertTrue(String.valueOf(assertNoOverrideHelps("no-quorum").remedy()).endsWith(OtherClusters.JOIN));
     }
 
     @Test
     void whereAnotherClusterIsServedAtTheOwnEndpointNothingIsTakenFromIt() {
         cluster = cluster.servedBy(id(9), new ClusterId(0xbad));
 
-        assertEquals("no-quorum", onlyClosed().name());
-    }
-
-    @Test
-    void newerDataOfAnotherMemberIsLostOnlyByOverride() {
-        revisions = Map.of("m2", 42L);
-
-        GateView gate = onlyClosed();
-
-        assertEquals(
-                "There may be newer data: m2 has revision 42; the new cluster would have revision 41.",
-                gate.evidence());
-        assertEquals(List.of(), closed("newest-data"));
-        assertEquals(Set.of("intact-data", "newest-data"), Gate.overridable(RebuildGates.GATES));
+        assertNoOverrideHelps("no-quorum");
     }
 
     @Test
     void damagedDataIsUsedOnlyByOverride() {
-        damage = Optional.of("/data/member/snap/db: at byte 4096: page 1 is not a meta page");
+        damage = Optional.of("at byte 4096: page 1 is not a meta page");
 
-        GateView gate = onlyClosed();
-
-        assertEquals("intact-data", gate.name());
-        assertTrue(gate.evidence().contains("at byte 4096"), gate.toString());
-        assertEquals(List.of(), closed("intact-data"));
+        assertSuggestsOverride("intact-data");
     }
 
     @Test
     void withoutUsableDataABackupIsNamedAsTheWayOut() {
-        source = new DataSource("", 0, Optional.of("There is no usable data: /data does not exist."));
+        source = DataSource.unreadable("There is no usable data: /data does not exist.");
 
-        GateView gate = onlyClosed();
+        assertEquals("data-source", Gate.joinedNames(failed(Set.of())));
+        assertTrue(String.valueOf(assertNoOverrideHelps("data-source").remedy()).contains("--backup FILE"));
+    }
 
-        assertEquals("data-source", gate.name());
-        assertTrue(String.valueOf(gate.remedy()).contains("etcd-agentctl rebuild --backup FILE"), gate.toString());
+    @Test
+    void onlyADryRunNeedNotNameTheCluster() {
+        confirmation = new Confirmation("1f", Optional.empty(), true);
+        assertPasses();
+
+        confirmation = new Confirmation("1f", Optional.empty(), false);
+        assertNoOverrideHelps("confirmed");
+
+        confirmation = new Confirmation("1f", Optional.of("etcd-cluster"), false);
+        assertEquals(
+                new RetryOption("--confirm", "1f"),
+                assertNoOverrideHelps("confirmed").retryWith());
     }
 
     @Test
     void aUnitThatIsNotKnownIsNotTouched() {
         cluster.unit(Optional.empty());
 
-        assertEquals("unit-known", onlyClosed().name());
+        assertNoOverrideHelps("unit-known");
     }
 }

@@ -2,6 +2,7 @@ package io.etcdagent.daemon.operation;
 
 import io.etcdagent.daemon.cluster.HealthObservation;
 import io.etcdagent.daemon.cluster.OtherClusters;
+import io.etcdagent.daemon.cluster.RollbackDetector.HighWater;
 import io.etcdagent.daemon.coordination.DisruptionRecord;
 import io.etcdagent.daemon.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.daemon.coordination.Keys;
@@ -139,6 +140,8 @@ record DependenciesBesideOneMember(EtcdConnections connections, URI endpoint, Du
                         new MemberData(Optional.empty(), Path.of("/nowhere"), time),
                         new RestoredData(Optional.empty(), Path.of("/nowhere"), List.of()),
                         otherClusters,
+                        any -> HighWater.NONE,
+                        "/etcd-agent/rebuild",
                         OptionalLong.empty(),
                         "/space-check"),
                 LONG,

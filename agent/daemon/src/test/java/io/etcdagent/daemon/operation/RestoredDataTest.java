@@ -2,13 +2,19 @@ package io.etcdagent.daemon.operation;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertNotEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.discovery.EtcdSettings;
 import io.etcdagent.daemon.discovery.LocalMember;
+import io.etcdagent.daemon.operation.RebuildCheck.BeforeStop;
+import io.etcdagent.daemon.operation.RebuildCheck.Parameters;
+import io.etcdagent.daemon.operation.RestoredData.Manifest;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.attribute.FileTime;
+import java.time.Instant;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -60,7 +66,58 @@ class RestoredDataTest {
 
         assertEquals("new", read("data/member/db"));
         assertEquals("old", read("data/member.removed-op-1-1/db"));
-        assertFalse(Files.exists(directory.resolve("data/restored-by-etcd-agent")));
+        assertEquals(List.of(directory.resolve("data/member.removed-op-1-1")), data().kept(ASIDE));
+    }
+
+    @Test
+    void thePointOfNoReturnIsTheFirstRenameEvenWithoutOldData() throws IOException {
+        write("data/restored-by-etcd-agent/member/db", "new");
+        Manifest manifest =
+                new Manifest(new Parameters(null, "c", false), new BeforeStop(true, true, 1, 2), List.of(), 3, 4, 5);
+        data().writeManifest(manifest);
+        assertEquals(Optional.of(manifest), data().readManifest());
+        assertFalse(data().hasRenamed(ASIDE));
+
+        data().putInPlace(ASIDE);
+        assertTrue(data().hasRenamed(ASIDE));
+        assertEquals(List.of(), data().kept(ASIDE));
+
+        data().drop();
+        assertFalse(data().hasRenamed(ASIDE), "dropped data is not data in place");
+    }
+
+    @Test
+    void theFingerprintShowsThatEtcdHasCreatedOrWrittenData() throws IOException {
+        List<String> none = data().fingerprint();
+        write("data/member/wal/0000000000000000-0000000000000000.wal", "log");
+        write("data/member/snap/db", "old");
+        List<String> old = data().fingerprint();
+        assertEquals(old, data().fingerprint());
+
+        Files.setLastModifiedTime(directory.resolve("data/member/snap/db"), FileTime.fromMillis(1));
+
+        assertNotEquals(none, old);
+        assertNotEquals(old, data().fingerprint());
+    }
+
+    @Test
+    void theNewRevisionIsAboveAllThatWereServedWhateverTheClockSays() {
+        Instant now = Instant.parse("2026-12-01T00:00:00Z");
+        long first = RestoredData.targetRevision(24, now);
+
+        assertTrue(RestoredData.targetRevision(24, now.plusSeconds(60)) > first + 60 * 50_000);
+        assertTrue(RestoredData.targetRevision(first, now.minusSeconds(60)) >= first + 1_000_000_000);
+        assertTrue(RestoredData.targetRevision(24, Instant.ofEpochSecond(60)) > 1_000_000_000);
+        assertTrue(RestoredData.targetRevision(24, Instant.parse("2999-01-01T00:00:00Z")) < 1L << 53);
+    }
+
+    @Test
+    void etcdsDefaultTokenNamesNoCluster() {
+        settings.put("initial-cluster-token", "etcd-cluster");
+        assertEquals(Optional.empty(), data().clusterToken());
+
+        settings.put("initial-cluster-token", "production");
+        assertEquals(Optional.of("production"), data().clusterToken());
     }
 
     /** That etcd created a member directory while there was none. */
@@ -120,7 +177,6 @@ class RestoredDataTest {
         String why = data().source(Optional.empty()).obstacle().orElseThrow();
 
         assertTrue(why.contains(directory.resolve("data/member/snap/db") + " does not exist"), why);
-        assertEquals("etcd-cluster", data().clusterName());
     }
 
     @Test

@@ -12,6 +12,7 @@ import io.etcdagent.daemon.cluster.HealthReporter;
 import io.etcdagent.daemon.cluster.MemberCache;
 import io.etcdagent.daemon.cluster.NodeIdentity;
 import io.etcdagent.daemon.cluster.OtherClusters;
+import io.etcdagent.daemon.cluster.RollbackDetector.HighWater;
 import io.etcdagent.daemon.cluster.UnitHistory;
 import io.etcdagent.daemon.coordination.AgentRegistry;
 import io.etcdagent.daemon.coordination.DisruptionRecord;
@@ -172,6 +173,8 @@ final class SimulatedAgent {
                         new MemberData(Optional.empty(), NO_DIRECTORY, time),
                         new RestoredData(Optional.empty(), NO_DIRECTORY, List.of()),
                         otherClusters,
+                        any -> HighWater.NONE,
+                        "/etcd-agent/rebuild",
                         OptionalLong.empty(),
                         KEYS.prefix() + "/space-check"),
                 VERIFY_TIME,

@@ -1,0 +1,236 @@
+package io.etcdagent.daemon.operation;
+
+import io.avaje.jsonb.Json;
+import io.etcdagent.daemon.cluster.ClusterView;
+import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
+import io.etcdagent.daemon.cluster.HealthObservation;
+import io.etcdagent.daemon.cluster.Liveness;
+import io.etcdagent.daemon.cluster.OtherClusters;
+import io.etcdagent.daemon.cluster.RollbackDetector.HighWater;
+import io.etcdagent.daemon.etcd.EtcdConnection.PageRequest;
+import io.etcdagent.daemon.etcd.EtcdException;
+import io.etcdagent.daemon.etcd.KeyPage;
+import io.etcdagent.daemon.etcd.MemberList;
+import io.etcdagent.daemon.etcd.MemberStatus;
+import io.etcdagent.daemon.gates.ConfiguredMember;
+import io.etcdagent.daemon.gates.RebuildGates.Confirmation;
+import io.etcdagent.daemon.gates.RebuildGates.DataSource;
+import io.etcdagent.daemon.gates.RebuildGates.Lag;
+import io.etcdagent.daemon.gates.RebuildGates.LocalState;
+import io.etcdagent.daemon.gates.RebuildGates.Peer;
+import io.etcdagent.daemon.gates.RebuildGates.Situation;
+import io.etcdagent.daemon.gates.RebuildGates.WalState;
+import io.etcdagent.datadir.wal.WalWrites;
+import java.io.IOException;
+import java.net.URI;
+import java.nio.charset.StandardCharsets;
+import java.time.Duration;
+import java.util.Collections;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.OptionalLong;
+import java.util.Set;
+import java.util.stream.Collectors;
+import org.jspecify.annotations.Nullable;
+
+/** Collects the evidence for the gates of one rebuild: from the members, the high-water marks, and this disk. */
+public final class RebuildCheck {
+
+    private static final Duration CALL_TIMEOUT = Duration.ofSeconds(5);
+    private static final Duration PORT_TIMEOUT = Duration.ofMillis(500);
+    private static final int MAX_PAGE_BYTES = 1 << 20;
+
+    /**
+     * What a rebuild was asked to do.
+     *
+     * @param backup absent for the member's own data
+     * @param cluster the name with which the operator confirmed it
+     */
+    @Json
+    public record Parameters(
+            @Nullable String backup, @Nullable String cluster, boolean dryRun) {}
+
+    /**
+     * What was known about the local member before the rebuild stopped it.
+     *
+     * @param revision 0 if it reported none
+     * @param appliedIndex 0 if it reported none
+     */
+    @Json
+    public record BeforeStop(boolean aliveVoter, boolean sawQuorum, long revision, long appliedIndex) {}
+
+    record Evidence(Situation situation, BeforeStop beforeStop) {
+
+        /** The highest revision that this node knows the cluster to have reached. */
+        long maxRevision() {
+            long ofPeers = situation.peers().stream()
+                    .mapToLong(peer -> peer.revision().orElse(0))
+                    .max()
+                    .orElse(0);
+            return Math.max(
+                    Math.max(ofPeers, situation.source().revision()),
+                    situation.local().revision().orElse(0));
+        }
+    }
+
+    private final Dependencies deps;
+    private final RestoredData restored;
+    private final Parameters parameters;
+    private final Optional<String> backup;
+
+    RebuildCheck(Dependencies deps, Parameters parameters) {
+        this.deps = deps;
+        this.restored = deps.repairs().restored();
+        this.parameters = parameters;
+        this.backup = Optional.ofNullable(parameters.backup());
+    }
+
+    /**
+     * Asks all members and reads the whole WAL, which can take long.
+     *
+     * @param beforeStop empty until the rebuild has stopped etcd
+     */
+    Evidence collect(Optional<BeforeStop> beforeStop, Optional<String> damage) {
+        HealthObservation observation = deps.freshLook().get();
+        ClusterView cluster = observation.cluster();
+        Map<URI, MemberList> otherClusters = deps.repairs().clusters().look();
+        HighWater highWater = cluster.members()
+                .map(list -> deps.repairs().highWater().apply(list.clusterId()))
+                .orElse(HighWater.NONE);
+        List<Peer> peers = peers(cluster);
+        BeforeStop local = beforeStop.orElseGet(() -> local(observation, highWater));
+        DataSource source = restored.source(backup);
+        DataSource localData = backup.isPresent() ? restored.source(Optional.empty()) : source;
+        Set<String> memberIds = cluster.members()
+                .map(list ->
+                        list.members().stream().map(member -> member.id().hex()).collect(Collectors.toSet()))
+                .orElse(localData.memberIds());
+        boolean sameCluster = isOfCluster(source, memberIds);
+
+        // Entries that changed no key leave the consistent index behind. A member's revision shows that there were any.
+        long sourceIndex = source.index();
+        long clusterIndex = Math.max(Math.max(highWater.index(), cluster.newestEntry()), local.appliedIndex());
+        if (sameCluster && local.revision() == source.revision()) {
+            sourceIndex = Math.max(sourceIndex, local.appliedIndex());
+        }
+        WalState walState = new WalState.NotUsed();
+        if (localData.isReadable() && (backup.isEmpty() || isOfCluster(localData, memberIds))) {
+            try {
+                WalWrites wal = restored.readWal();
+                if (isOfCluster(localData, memberIds)) {
+                    clusterIndex = Math.max(clusterIndex, Math.max(wal.commitIndex(), localData.index()));
+                }
+                if (backup.isEmpty()) {
+                    long committed = Math.max(sourceIndex, wal.commitIndex());
+                    walState = new WalState.Backlog(
+                            wal.count(sourceIndex, committed), wal.count(committed, wal.lastIndex()));
+                    // The gate wal-applied covers the entries up to here.
+                    sourceIndex = committed;
+                }
+                sourceIndex = wal.unchangedUpTo(sourceIndex, highWater.term());
+            } catch (IOException e) {
+                walState = backup.isEmpty() ? new WalState.Unreadable(RestoredData.describe(e)) : walState;
+            }
+        }
+        long localRevision = Math.max(local.revision(), localData.revision());
+        return new Evidence(
+                new Situation(
+                        observation,
+                        otherClusters.isEmpty() ? Optional.empty() : Optional.of(OtherClusters.words(otherClusters)),
+                        peers,
+                        new LocalState(local.aliveVoter(), local.sawQuorum(), positive(localRevision)),
+                        source,
+                        new Lag(sameCluster ? OptionalLong.of(sourceIndex) : OptionalLong.empty(), clusterIndex),
+                        walState,
+                        damage,
+                        new Confirmation(
+                                clusterName(cluster), Optional.ofNullable(parameters.cluster()), parameters.dryRun()),
+                        deps.unit().manualCommands()),
+                local);
+    }
+
+    /** A backend file has no cluster ID, but a rebuild gives every member a new ID. */
+    private static boolean isOfCluster(DataSource data, Set<String> memberIds) {
+        return memberIds.isEmpty() || !Collections.disjoint(data.memberIds(), memberIds);
+    }
+
+    /** etcd's default token is the same on every cluster, so it confirms nothing. */
+    private String clusterName(ClusterView cluster) {
+        return restored.clusterToken()
+                .or(() -> cluster.members().map(list -> list.clusterId().hex()))
+                .or(() -> deps.configured().get().map(ConfiguredMember::name))
+                .orElse("unknown");
+    }
+
+    private BeforeStop local(HealthObservation observation, HighWater highWater) {
+        ClusterView cluster = observation.cluster();
+        Optional<MemberObservation> member = cluster.local().flatMap(cluster::of);
+        Optional<MemberStatus> status = member.flatMap(MemberObservation::status);
+        return new BeforeStop(
+                member.map(local -> local.liveness() == Liveness.ALIVE
+                                && !local.member().learner())
+                        .orElseGet(() -> cluster.members().isEmpty()
+                                && observation
+                                        .unit()
+                                        .filter(unit -> !unit.down())
+                                        .isPresent()),
+                // etcd returns no status before it has had a quorum in this invocation.
+                status.isPresent() || highWater.isFromThisProcess(),
+                member.map(this::revision).orElse(0L),
+                status.map(MemberStatus::raftAppliedIndex).orElse(0L));
+    }
+
+    private List<Peer> peers(ClusterView cluster) {
+        if (cluster.members().isEmpty()) {
+            return restored.configuredPeerUrls().stream().map(this::probe).toList();
+        }
+        return cluster.observations().stream()
+                .filter(other ->
+                        !cluster.local().equals(Optional.of(other.member().id())))
+                .map(other -> new Peer(
+                        other.member().label(),
+                        !other.member().learner(),
+                        other.liveness(),
+                        other.status()
+                                .map(status -> OptionalLong.of(status.raftIndex()))
+                                .orElse(OptionalLong.empty()),
+                        positive(revision(other))))
+                .toList();
+    }
+
+    private Peer probe(URI peerUrl) {
+        Liveness liveness = switch (deps.connections().probePort(peerUrl, PORT_TIMEOUT)) {
+            case OPEN -> Liveness.ALIVE;
+            case REFUSED -> Liveness.DEAD;
+            case UNKNOWN -> Liveness.UNKNOWN;
+        };
+        return new Peer(peerUrl.toString(), true, liveness, OptionalLong.empty(), OptionalLong.empty());
+    }
+
+    /** The revision of a member, read without a quorum; 0 if it reports none. */
+    private long revision(MemberObservation member) {
+        if (member.status().isEmpty()) {
+            return 0;
+        }
+        byte[] key = deps.repairs().scratchKey().getBytes(StandardCharsets.UTF_8);
+        try {
+            return deps.connections()
+                    .to(member.endpoint().orElseThrow())
+                    .page(
+                            new PageRequest(key, new byte[0], 1, 0, true, true),
+                            MAX_PAGE_BYTES,
+                            CALL_TIMEOUT,
+                            cancel -> {})
+                    .map(KeyPage::revision)
+                    .orElse(0L);
+        } catch (EtcdException e) {
+            // A login needs a quorum. The member's commit index is compared in any case.
+            return 0;
+        }
+    }
+
+    private static OptionalLong positive(long revision) {
+        return revision > 0 ? OptionalLong.of(revision) : OptionalLong.empty();
+    }
+}

@@ -1,0 +1,108 @@
+package io.etcdagent.daemon.operation;
+
+import io.etcdagent.daemon.cluster.ClusterView;
+import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
+import io.etcdagent.daemon.coordination.CoordinationException;
+import io.etcdagent.daemon.coordination.VersionedJson;
+import io.etcdagent.daemon.etcd.ClusterId;
+import io.etcdagent.daemon.etcd.EtcdException;
+import io.etcdagent.daemon.etcd.KeyValue;
+import io.etcdagent.daemon.etcd.MemberList;
+import io.etcdagent.daemon.gates.ConfiguredMember.Listing;
+import io.etcdagent.daemon.gates.RebuildGates.DataSource;
+import io.etcdagent.daemon.gates.RecoverGates.FailureCause;
+import io.etcdagent.datadir.wal.WalWrites;
+import java.io.IOException;
+import java.time.Duration;
+import java.util.Optional;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/** What a recovery needs to know if the cluster that it joins was rebuilt on another node. */
+record RebuiltCluster(Dependencies deps, ClusterView cluster) {
+
+    private static final Logger log = LoggerFactory.getLogger(RebuiltCluster.class);
+    private static final Duration CALL_TIMEOUT = Duration.ofSeconds(2);
+
+    /**
+     * Whether this node is no member of the cluster, and has no data of it. This also recognizes a rebuilt cluster that
+     * the agent belongs to already, because it had lost its own state.
+     */
+    boolean excludesLocalNode() {
+        if (cluster.members().isEmpty() || cluster.listStale()) {
+            return false;
+        }
+        MemberList list = cluster.members().get();
+        return deps.configured()
+                        .get()
+                        .filter(configured -> configured.findIn(list) instanceof Listing.Removed)
+                        .isPresent()
+                && (hasForeignData()
+                        || (deps.repairs().restored().localClusterId().isEmpty()
+                                && readRecord().isPresent()));
+    }
+
+    private boolean hasForeignData() {
+        Optional<ClusterId> local = deps.repairs().restored().localClusterId();
+        return local.isPresent() && !local.equals(cluster.members().map(MemberList::clusterId));
+    }
+
+    /** However intact the local data is, the new cluster cannot use it. */
+    FailureCause cause() {
+        return new FailureCause.RepairedByRecovery(
+                "cluster-rebuilt",
+                "The cluster was rebuilt as "
+                        + cluster.members().orElseThrow().clusterId().hex()
+                        + ", which this node can only join as a new member."
+                        + newerDataWarning().map(warning -> " " + warning).orElse(""));
+    }
+
+    /** Says that the local data is, or may be, newer than what the rebuild took; empty if it is not. */
+    Optional<String> newerDataWarning() {
+        RestoredData data = deps.repairs().restored();
+        DataSource local = data.source(Optional.empty());
+        if (!local.isReadable() || !hasForeignData()) {
+            return Optional.empty();
+        }
+        Optional<RebuildRecord> record = readRecord();
+        if (record.isEmpty()) {
+            return Optional.of("Cannot determine whether this node's old data (revision " + local.revision()
+                    + ") is newer than what the rebuild took.");
+        }
+        long lostWrites = 0;
+        try {
+            WalWrites wal = data.readWal();
+            lostWrites = wal.count(record.get().index(), wal.commitIndex());
+        } catch (IOException e) {
+            log.warn("only the revision of the old data is compared: {}", e.toString());
+        }
+        boolean newer = local.revision() > record.get().revision() || lostWrites > 0;
+        return newer
+                ? Optional.of("WARNING: this node's old data is newer than what the rebuild took: revision "
+                        + local.revision() + " against " + record.get().revision()
+                        + (lostWrites > 0 ? ", up to " + lostWrites + " committed writes" : "")
+                        + ". The new cluster lacks them; keep the old data.")
+                : Optional.empty();
+    }
+
+    private Optional<RebuildRecord> readRecord() {
+        String key = deps.repairs().rebuildKey();
+        String clusterId = cluster.members().orElseThrow().clusterId().hex();
+        for (MemberObservation member : cluster.observations()) {
+            if (!member.healthy() || member.member().learner()) {
+                continue;
+            }
+            try {
+                Optional<KeyValue> stored =
+                        deps.connections().to(member.endpoint().orElseThrow()).get(key, CALL_TIMEOUT);
+                return stored.isEmpty()
+                        ? Optional.empty()
+                        : Optional.of(VersionedJson.read(stored.get().value(), RebuildRecord.class, key))
+                                .filter(record -> record.clusterId().equals(clusterId));
+            } catch (EtcdException | CoordinationException e) {
+                log.warn("cannot read {}: {}", key, e.getMessage());
+            }
+        }
+        return Optional.empty();
+    }
+}
