@@ -2,10 +2,10 @@ package io.etcdagent.daemon.diagnosis;
 
 import io.etcdagent.daemon.diagnosis.Evidence.Condition;
 import io.etcdagent.daemon.diagnosis.Evidence.Outcome;
+import io.etcdagent.daemon.diagnosis.Failure.Kind;
 import io.etcdagent.daemon.diagnosis.Failure.Severity;
 import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberId;
-import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.protocol.DiagnosisReport;
 import io.etcdagent.protocol.DiagnosisReport.FindingView;
 import io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice;
@@ -20,36 +20,70 @@ import java.util.Optional;
 /** Compares the evidence with the catalogue of failures. Makes no requests. */
 final class Diagnosis {
 
-    private record Found(Failure failure, FindingView finding) {}
+    /**
+     * A failure that applies.
+     *
+     * @param line the line of etcd's log that shows it, shortened
+     * @param outcomes its proof if it is proven; otherwise what it needs besides the line
+     */
+    private record Found(Failure failure, Optional<String> line, List<Outcome> outcomes, boolean proven) {
+
+        /** A line alone may be about the data of another member. */
+        boolean forbidsStart() {
+            return failure.kind() == Kind.DATA && (proven || failure.recovery() == RecoveryAdvice.MENDS);
+        }
+
+        boolean mayExplainExit() {
+            return switch (failure.kind()) {
+                case DATA, EXIT -> true;
+                case CAUSE -> failure.severity() == Severity.FATAL;
+                case UNIT_STATE, FALLBACK -> false;
+            };
+        }
+    }
 
     private Diagnosis() {}
 
     static DiagnosisReport of(Evidence evidence) {
-        Map<String, String> logged = logged(evidence.log());
+        Map<String, String> logged = logged(evidence.log().relevantRun());
+        Optional<String> exitLine = ExitEvidence.line(evidence).map(line -> EtcdLog.cut(line, 0, 0));
         List<Found> found = new ArrayList<>();
         List<RuledOutView> ruledOut = new ArrayList<>();
         for (Failure failure : FailureCatalogue.ALL) {
+            if (outcomes(failure.exclusions(), evidence).stream().anyMatch(Outcome::holds)) {
+                continue;
+            }
             Optional<String> line = Optional.ofNullable(logged.get(failure.id()));
             List<Outcome> proof = outcomes(failure.proof(), evidence);
             if (!proof.isEmpty() && proof.stream().allMatch(Outcome::holds)) {
-                found.add(new Found(failure, finding(failure, line, proof, evidence)));
+                boolean quotesExit = failure.kind() == Kind.EXIT || failure.kind() == Kind.FALLBACK;
+                found.add(new Found(
+                        failure,
+                        quotesExit
+                                ? exitLine
+                                : line.filter(any -> evidence.change().isEmpty()),
+                        proof,
+                        true));
             } else if (line.isPresent()) {
                 List<Outcome> needs = outcomes(failure.needs(), evidence);
-                needs.stream()
-                        .filter(Outcome::fails)
-                        .findFirst()
-                        .ifPresentOrElse(
-                                seen -> ruledOut.add(new RuledOutView(failure.id(), line.get(), seen.words())),
-                                () -> found.add(new Found(failure, finding(failure, line, needs, evidence))));
+                Optional<String> objection = evidence.change()
+                        .map(FileChange::describe)
+                        .or(() -> needs.stream()
+                                .filter(Outcome::fails)
+                                .map(Outcome::words)
+                                .findFirst());
+                if (objection.isPresent()) {
+                    ruledOut.add(new RuledOutView(failure.id(), line.get(), objection.get()));
+                } else {
+                    found.add(new Found(failure, line, needs, false));
+                }
             }
         }
-        if (found.stream()
-                        .filter(each -> each.failure().severity() == Severity.FATAL)
-                        .count()
-                > 1) {
-            found.removeIf(each -> each.failure().id().equals(FailureCatalogue.ENDED_WITH_AN_ERROR));
-        }
-        found.sort(Comparator.comparing(each -> each.failure().severity()));
+        List<Found> relevant = found.stream()
+                .filter(each -> !isRedundant(each, found, evidence))
+                .sorted(Comparator.comparing(each -> each.failure().severity()))
+                .toList();
+        boolean mayStart = relevant.stream().noneMatch(Found::forbidsStart);
         String member = evidence.notServing().words();
         return new DiagnosisReport(
                 evidence.localId().map(MemberId::hex).orElse(""),
@@ -57,11 +91,29 @@ final class Diagnosis {
                 evidence.node().host(),
                 evidence.notServing().fails(),
                 evidence.unitWords().equals(member) ? member : evidence.unitWords() + " " + member,
-                found.stream().map(Found::finding).toList(),
+                relevant.stream().map(each -> finding(each, mayStart, evidence)).toList(),
                 List.copyOf(ruledOut),
                 evidence.log().last(),
                 List.copyOf(evidence.unseen()),
                 evidence.check().at().toString());
+    }
+
+    private static boolean isRedundant(Found candidate, List<Found> all, Evidence evidence) {
+        return switch (candidate.failure().kind()) {
+            // An operator who stopped the member may have replaced its data since etcd logged anything about it.
+            case UNIT_STATE ->
+                all.stream()
+                        .anyMatch(other -> other.forbidsStart()
+                                && (other.proven() || candidate.failure().severity() != Severity.FATAL));
+            // What is wrong with the data cannot explain an exit before etcd opened it.
+            case FALLBACK -> {
+                boolean early = evidence.run().stage() == EtcdRun.Stage.CONFIGURING;
+                yield all.stream()
+                        .filter(Found::mayExplainExit)
+                        .anyMatch(other -> !early || other.line().isPresent() || !other.forbidsStart());
+            }
+            case CAUSE, DATA, EXIT -> false;
+        };
     }
 
     private static String name(Evidence evidence) {
@@ -74,9 +126,9 @@ final class Diagnosis {
     }
 
     /** The newest line that mentions a failure, by the failure's id. */
-    private static Map<String, String> logged(EtcdLog log) {
+    private static Map<String, String> logged(EtcdRun run) {
         Map<String, String> logged = new HashMap<>();
-        for (String line : log.lines()) {
+        for (String line : run.sinceMembershipChange()) {
             FailureCatalogue.mentionedIn(line)
                     .ifPresent(found -> logged.put(found.failure().id(), EtcdLog.cut(line, found.from(), found.to())));
         }
@@ -87,53 +139,37 @@ final class Diagnosis {
         return conditions.stream().map(condition -> condition.outcome(evidence)).toList();
     }
 
-    private static FindingView finding(
-            Failure failure, Optional<String> line, List<Outcome> outcomes, Evidence evidence) {
+    /** @param mayStart whether nothing shows that the member's data is unusable */
+    private static FindingView finding(Found found, boolean mayStart, Evidence evidence) {
+        Failure failure = found.failure();
         List<String> reasons = new ArrayList<>();
         if (!failure.why().isEmpty()) {
             reasons.add(evidence.named(failure.why()));
         }
-        outcomes.forEach(outcome -> reasons.add(outcome.holds() ? outcome.words() : "Not known: " + outcome.words()));
-        List<String> next =
-                new ArrayList<>(failure.next().stream().map(evidence::named).toList());
+        found.outcomes()
+                .forEach(outcome -> reasons.add(outcome.holds() ? outcome.words() : "Not known: " + outcome.words()));
+        List<String> next = new ArrayList<>();
+        failure.next().forEach(advice -> next.addAll(advice.steps(evidence)));
+        String avoid = failure.avoid();
+        if (failure.thenStart() && mayStart) {
+            next.add(NextSteps.start(evidence));
+        } else if (failure.thenStart()) {
+            avoid = "Fix this before you replace the member, or the new one fails too. Do not start etcd.";
+        }
         RecoveryAdvice recovery = failure.recovery();
         if (recovery == RecoveryAdvice.MENDS) {
             DiskEvidence.walWords(evidence).ifPresent(reasons::add);
-            next.add("See what replacing it takes, then do it: etcd-agentctl recover --dry-run");
-            next = beforeRecovery(evidence).map(List::of).orElse(next);
+            next.addAll(NextSteps.replace(evidence));
             // No agent replaces a member unless everything that the diagnosis needs was seen to hold.
-            recovery = outcomes.stream().allMatch(Outcome::holds) ? recovery : RecoveryAdvice.HUMAN;
+            recovery = found.outcomes().stream().allMatch(Outcome::holds) ? recovery : RecoveryAdvice.HUMAN;
         }
         return new FindingView(
                 failure.id(),
                 evidence.named(failure.meaning()),
-                line.orElse(null),
+                found.line().orElse(null),
                 List.copyOf(reasons),
-                List.copyOf(next),
-                evidence.named(failure.avoid()),
+                next.stream().map(evidence::named).toList(),
+                evidence.named(avoid),
                 recovery);
-    }
-
-    /** What must happen before a recovery, which takes the data from the other members; empty if nothing must. */
-    private static Optional<String> beforeRecovery(Evidence evidence) {
-        MemberList list = evidence.cluster().members().orElse(null);
-        if (list == null) {
-            return Optional.of("No member list is available. On the other members' hosts: etcd-agentctl health");
-        }
-        List<Member> others =
-                list.voters().stream().filter(voter -> !evidence.isLocal(voter)).toList();
-        if (others.isEmpty()) {
-            return Optional.of(
-                    "This is the only voter, so nobody else has its data: restore a snapshot (etcdutl snapshot"
-                            + " restore), or what is left of this one; that is for you to decide.");
-        }
-        long well = others.stream()
-                .filter(voter -> evidence.cluster().illness(voter).isEmpty())
-                .count();
-        return well >= list.quorum()
-                ? Optional.empty()
-                : Optional.of("First bring back the other members: " + well
-                        + " of them are healthy, and a quorum needs "
-                        + list.quorum() + "; until then recover is refused. On their hosts: etcd-agentctl diagnose");
     }
 }

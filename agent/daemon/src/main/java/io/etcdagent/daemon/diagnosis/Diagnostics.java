@@ -5,6 +5,7 @@ import io.etcdagent.daemon.cluster.NodeIdentity;
 import io.etcdagent.daemon.cluster.RollbackDetector.Mark;
 import io.etcdagent.daemon.cluster.UnitHistory.OwnOperation;
 import io.etcdagent.daemon.discovery.LocalMember;
+import io.etcdagent.daemon.discovery.SourcedValue;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.unit.EtcdUnit;
 import io.etcdagent.daemon.unit.LogTail;
@@ -21,6 +22,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.function.Supplier;
+import java.util.stream.Stream;
 
 /** Gathers everything that can show why the local member is down or unhealthy, and explains it. Thread-safe. */
 public final class Diagnostics implements Supplier<DiagnosisReport> {
@@ -68,7 +70,7 @@ public final class Diagnostics implements Supplier<DiagnosisReport> {
 
     /**
      * Makes a diagnosis now. This takes as long as a health check, two calls of the journal and one of systemctl. If
-     * the member is down, reading its log takes a few more seconds.
+     * the member is down, reading its WAL takes up to a few more seconds, and after a crash so does its backend file.
      */
     @Override
     public DiagnosisReport get() {
@@ -86,10 +88,73 @@ public final class Diagnostics implements Supplier<DiagnosisReport> {
             unseen.add("The unit: " + check.unitFailure().orElse("no reason was given"));
         }
         boolean down = check.unit().filter(state -> state.mainPid() == 0).isPresent();
-        Optional<DiskEvidence> disk = member.map(found -> diskReader.read(found, down));
-        disk.flatMap(DiskEvidence::walTrouble).ifPresent(unseen::add);
         EtcdLog log = log(check, member.flatMap(LocalMember::logFile), unseen);
-        return Diagnosis.of(new Evidence(node, check, member, disk, log, lastOperation.get(), highWater.get(), unseen));
+        if (!down && member.isPresent()) {
+            log = withoutOldCertificateErrors(log, member.get());
+        }
+        EtcdRun run = log.relevantRun();
+        Optional<FileChange> change = down && !run.lines().isEmpty()
+                ? changeAfterExit(run, check.unit().flatMap(UnitState::since), member, unseen)
+                : Optional.empty();
+        boolean checkBackend = change.isEmpty() && isUnexplainedCrash(run);
+        Optional<DiskEvidence> disk = member.map(found -> diskReader.read(found, down, checkBackend));
+        disk.flatMap(DiskEvidence::walTrouble).ifPresent(unseen::add);
+        return Diagnosis.of(
+                new Evidence(node, check, member, disk, log, change, lastOperation.get(), highWater.get(), unseen));
+    }
+
+    private static boolean isUnexplainedCrash(EtcdRun run) {
+        return run.hasCrashed()
+                && run.stage() != EtcdRun.Stage.CONFIGURING
+                && run.exitLine().flatMap(FailureCatalogue::mentionedIn).isEmpty();
+    }
+
+    /**
+     * The settings, program or data that changed after etcd exited, so that its next start may end differently.
+     *
+     * @param downSince when the unit reached its state, in whole seconds
+     */
+    private Optional<FileChange> changeAfterExit(
+            EtcdRun run, Optional<Instant> downSince, Optional<LocalMember> member, List<String> unseen) {
+        Optional<Instant> processEnded = downSince.map(since -> since.plusSeconds(1));
+        Optional<Instant> failed = run.exitLine().flatMap(EtcdRun::timeOf).or(() -> processEnded);
+        List<Path> settings = new ArrayList<>(member.map(Diagnostics::tlsFiles).orElse(List.of()));
+        try {
+            settings.addAll(unit.settingsFiles());
+        } catch (UnitException e) {
+            unseen.add("Whether etcd's settings have changed: " + e.getMessage());
+        }
+        member.flatMap(LocalMember::logFile).ifPresent(settings::remove);
+        // etcd itself writes to its data until its process ends.
+        return changeAfter(failed, settings)
+                .or(() -> changeAfter(
+                        processEnded, member.map(DiskReader::dataFiles).orElse(List.of())));
+    }
+
+    private static Optional<FileChange> changeAfter(Optional<Instant> time, List<Path> files) {
+        return time.flatMap(
+                limit -> FileChange.latest(files).filter(change -> change.time().isAfter(limit)));
+    }
+
+    /** Certificates are the only files that a running etcd reloads. Errors that still apply are logged again. */
+    private static EtcdLog withoutOldCertificateErrors(EtcdLog log, LocalMember member) {
+        return FileChange.latest(tlsFiles(member))
+                .filter(change -> log.relevantRun().stage() != EtcdRun.Stage.LOADING_DATA)
+                .map(change -> new EtcdLog(
+                        log.run().stream()
+                                .filter(line -> EtcdRun.timeOf(line)
+                                        .filter(time -> time.isBefore(change.time()))
+                                        .isEmpty())
+                                .toList(),
+                        log.before()))
+                .orElse(log);
+    }
+
+    private static List<Path> tlsFiles(LocalMember member) {
+        Stream<Path> keys = Stream.of("key-file", "peer-key-file")
+                .flatMap(name -> member.settings().path(name).stream())
+                .map(SourcedValue::value);
+        return Stream.concat(member.certificateFiles().stream(), keys).toList();
     }
 
     /** etcd may write its log to a file ({@code --log-outputs}), and then its supervisor has hardly any of it. */
@@ -98,7 +163,7 @@ public final class Diagnostics implements Supplier<DiagnosisReport> {
         List<String> before = List.of();
         if (ownFile.isPresent()) {
             try {
-                run.addAll(EtcdLog.newestRun(LogTail.read(ownFile.get(), LINES)));
+                run.addAll(EtcdRun.latestIn(LogTail.read(ownFile.get(), LINES)).lines());
             } catch (IOException e) {
                 unseen.add("etcd's log is in " + ownFile.get() + ", which this agent cannot read: " + e);
             }

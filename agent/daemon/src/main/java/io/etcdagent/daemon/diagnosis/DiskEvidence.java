@@ -22,22 +22,26 @@ import java.util.function.Predicate;
 /**
  * The local member's data on the disk, and the conditions of failures that depend on it.
  *
- * @param segments how many files the write-ahead log has; it may be in another directory ({@code --wal-dir})
+ * @param walDirectory where etcd looks for its write-ahead log; that may be another disk ({@code --wal-dir})
+ * @param segments how many files that log has
  * @param backend whether the backend file, {@code member/snap/db}, exists
  * @param snapshotIndex the index of the newest snapshot, according to its name; empty if there is none
  * @param freeBytes the bytes that are still available to etcd's user; empty if that is unknown
  * @param wal a summary of the log; empty while etcd is running, or if the log could not be read
  * @param walTrouble why the log could not be read, in a sentence; empty if it was read or did not have to be
+ * @param backendDamage the first damage in the backend file; empty if it is sound or was not checked
  */
 record DiskEvidence(
         Path directory,
         State state,
+        Path walDirectory,
         int segments,
         boolean backend,
         OptionalLong snapshotIndex,
         OptionalLong freeBytes,
         Optional<WalSummary> wal,
-        Optional<String> walTrouble) {
+        Optional<String> walTrouble,
+        Optional<String> backendDamage) {
 
     enum State {
         MISSING,
@@ -62,12 +66,13 @@ record DiskEvidence(
                     case EMPTY -> " is empty.";
                     case UNREADABLE -> " cannot be read by this agent, which runs as etcd's user.";
                     case HOLDS_FILES ->
-                        " holds " + segments + " files of a member's log, " + (backend ? "its" : "no")
-                                + " backend file, and "
+                        " holds " + (backend ? "a" : "no")
+                                + " backend file and "
                                 + (snapshotIndex.isPresent()
                                         ? "a snapshot at index " + snapshotIndex.getAsLong()
                                         : "no snapshot")
-                                + ".";
+                                + ", and " + walDirectory + " holds " + (segments == 0 ? "no" : segments)
+                                + " WAL files.";
                 };
     }
 
@@ -79,14 +84,38 @@ record DiskEvidence(
                         : Outcome.of(files.test(disk), disk.words()));
     }
 
-    /** The directory contains a member's data, so the failure is not due to an empty directory. */
+    /**
+     * Without a WAL, etcd bootstraps, whatever else is in its data directory. A WAL on another disk does not count if it
+     * is all that is left.
+     */
     static Outcome dataPresent(Evidence evidence) {
-        return holds(evidence, disk -> disk.segments > 0 || disk.backend || disk.snapshotIndex.isPresent());
+        return holds(evidence, DiskEvidence::hasData);
     }
 
-    /** If there is a snapshot on the disk, the log begins there, and not at 0. */
-    static Outcome snapshotPresent(Evidence evidence) {
-        return holds(evidence, disk -> disk.snapshotIndex.isPresent());
+    private boolean hasData() {
+        // A member that is started without its data leaves an empty log behind.
+        boolean emptyLog = snapshotIndex.isEmpty()
+                && wal.filter(log -> log.possible() && log.startsUpTo() == 0).isPresent();
+        return segments > 0
+                && !emptyLog
+                && (walDirectory.startsWith(directory) || backend || snapshotIndex.isPresent());
+    }
+
+    /** Nothing on the disk contradicts a line that says that the member has no data. */
+    static Outcome noHistory(Evidence evidence) {
+        return holds(
+                evidence,
+                disk -> !disk.hasData()
+                        || (disk.snapshotIndex.isEmpty()
+                                && disk.wal.filter(log -> log.startsUpTo() != 0).isEmpty()));
+    }
+
+    static Outcome directoryMissing(Evidence evidence) {
+        return holds(evidence, disk -> disk.state == State.MISSING);
+    }
+
+    static Outcome backendDamaged(Evidence evidence) {
+        return Outcome.proof(evidence.disk().flatMap(DiskEvidence::backendDamage));
     }
 
     static Outcome unreadable(Evidence evidence) {
@@ -170,6 +199,11 @@ record DiskEvidence(
                                         .filter(list -> !list.clusterId().equals(own))
                                         .map(list -> "The log on the disk belongs to cluster " + own
                                                 + ", but the cluster that answers is " + list.clusterId() + ".")));
+    }
+
+    /** The data here is another cluster's, and the recorded cluster goes on without this member. */
+    static Outcome stray(Evidence evidence) {
+        return evidence.quorumWithoutMember().holds() ? ofAnotherCluster(evidence) : evidence.quorumWithoutMember();
     }
 
     /** Judged by what the agents saw of the member earlier, or by its log, if that ends before its certain mark. */

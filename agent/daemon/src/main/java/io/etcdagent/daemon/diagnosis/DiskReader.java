@@ -3,7 +3,10 @@ package io.etcdagent.daemon.diagnosis;
 import io.etcdagent.daemon.diagnosis.DiskEvidence.State;
 import io.etcdagent.daemon.discovery.LocalMember;
 import io.etcdagent.daemon.time.Deadline;
+import io.etcdagent.datadir.CorruptionException;
 import io.etcdagent.datadir.MemberFiles;
+import io.etcdagent.datadir.backend.BoltCheck;
+import io.etcdagent.datadir.backend.KeyStore;
 import io.etcdagent.datadir.wal.LockTable;
 import io.etcdagent.datadir.wal.WalSummary;
 import java.io.IOException;
@@ -35,12 +38,16 @@ public final class DiskReader {
     /** A snapshot's term and index (server/etcdserver/api/snap/snapshotter.go). */
     private static final Pattern SNAPSHOT = Pattern.compile("^[0-9a-f]{16}-([0-9a-f]{16})\\.snap$");
 
+    private static final String BACKEND = "member/snap/db";
+
     private final LockTable locks;
     private final LongSupplier nanoClock;
 
     // A diagnosis may be requested every few seconds, so a log that has not changed since is not read again.
     private Map<Path, Map<String, Object>> lastFiles = Map.of();
     private Optional<WalSummary> last = Optional.empty();
+    private Optional<FileChange> checkedBackend = Optional.empty();
+    private Optional<String> backendDamage = Optional.empty();
 
     /** @param locks show whether an etcd is using a log */
     public DiskReader(LockTable locks, LongSupplier nanoClock) {
@@ -48,8 +55,10 @@ public final class DiskReader {
         this.nanoClock = nanoClock;
     }
 
-    DiskEvidence read(LocalMember member, boolean etcdDown) {
+    /** @param checkBackend whether to check the backend file too, which takes as long as reading the log */
+    DiskEvidence read(LocalMember member, boolean etcdDown, boolean checkBackend) {
         Path directory = member.settings().dataDirectory().value();
+        Path walDirectory = walDirectory(member);
         Optional<WalSummary> wal = Optional.empty();
         Optional<String> trouble = Optional.empty();
         if (etcdDown) {
@@ -70,7 +79,7 @@ public final class DiskReader {
             if (files(directory).isEmpty()) {
                 state = State.EMPTY;
             }
-            segments = names(directory.resolve("member/wal"));
+            segments = names(walDirectory);
             snapshots = names(directory.resolve("member/snap"));
         } catch (NoSuchFileException | NotDirectoryException e) {
             state = State.MISSING;
@@ -80,6 +89,7 @@ public final class DiskReader {
         return new DiskEvidence(
                 directory,
                 state,
+                walDirectory,
                 (int) segments.stream().filter(name -> name.endsWith(".wal")).count(),
                 snapshots.contains("db"),
                 snapshots.stream()
@@ -88,7 +98,49 @@ public final class DiskReader {
                         .max(),
                 freeBytes(directory),
                 wal,
-                trouble.map(why -> "The member's log on the disk could not be read: " + why));
+                trouble.map(why -> "The member's log on the disk could not be read: " + why),
+                checkBackend ? backendDamage(directory.resolve(BACKEND)) : Optional.empty());
+    }
+
+    private static Path walDirectory(LocalMember member) {
+        return member.walDirectory()
+                .orElseGet(() -> member.settings().dataDirectory().value().resolve("member/wal"));
+    }
+
+    /** What changes if somebody replaces, repairs or gives away the member's data. */
+    static List<Path> dataFiles(LocalMember member) {
+        Path directory = member.settings().dataDirectory().value();
+        return List.of(directory, directory.resolve("member"), directory.resolve(BACKEND), walDirectory(member));
+    }
+
+    /** The same check as {@code db check}; empty if the file is sound, or could not be checked in time. */
+    private synchronized Optional<String> backendDamage(Path file) {
+        Optional<FileChange> version = FileChange.latest(List.of(file));
+        if (!version.equals(checkedBackend)) {
+            checkedBackend = version;
+            backendDamage = checkBackend(file).map(damage -> "The check of the file found: " + damage + ".");
+        }
+        return backendDamage;
+    }
+
+    private Optional<String> checkBackend(Path file) {
+        Deadline deadline = Deadline.after(WITHIN, nanoClock);
+        try {
+            BoltCheck.Result result = KeyStore.read(
+                            file,
+                            store -> store.check(() -> {
+                                if (deadline.passed()) {
+                                    throw new UncheckedIOException(new IOException("timed out"));
+                                }
+                            }))
+                    .value();
+            return result.damages().stream().findFirst().map(Object::toString);
+        } catch (CorruptionException e) {
+            return Optional.of(e.corruption().toString());
+        } catch (IOException | UncheckedIOException e) {
+            // The diagnosis then advises db check, which has no time limit.
+            return Optional.empty();
+        }
     }
 
     /** Reads the log. It must not change meanwhile: if etcd is started, a half-written log looks like damage. */

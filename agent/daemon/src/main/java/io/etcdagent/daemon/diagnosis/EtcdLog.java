@@ -26,9 +26,6 @@ public record EtcdLog(List<String> run, List<String> before) {
             Pattern.compile("^\\s*$|^goroutine \\d+ \\[|^created by |^\\s*\\S+\\.go:\\d+(?: \\+0x[0-9a-f]+)?$"
                     + "|^[\\w./*()-]+\\((?:0x|\\{|\\.\\.\\.|\\)|[0-9a-fx?, ]+\\)).*$");
 
-    /** The first line that etcd 3.4 to 3.6 logs at every start (embed/etcd.go). */
-    private static final Pattern BEGINS = Pattern.compile("\"configuring peer listeners\"");
-
     /** What systemd writes into a unit's log when it restarts the unit by itself (src/core/service.c). */
     private static final Pattern STARTED_AGAIN =
             Pattern.compile("Scheduled restart job, restart counter is at |hold-off time over, scheduling restart");
@@ -48,8 +45,22 @@ public record EtcdLog(List<String> run, List<String> before) {
         return HARMFUL.matcher(SPACE.matcher(line).replaceAll(" ")).replaceAll("?");
     }
 
-    List<String> lines() {
-        return Stream.concat(before.stream(), run.stream()).toList();
+    /**
+     * The run that shows why etcd is failing. That is the previous one only as long as the latest may still fail in the
+     * same way: it has neither exited nor got further.
+     */
+    EtcdRun relevantRun() {
+        EtcdRun latest = EtcdRun.latestIn(run);
+        EtcdRun previous = EtcdRun.latestIn(before);
+        boolean mayRepeat = !before.isEmpty()
+                && latest.exitLine().isEmpty()
+                && (latest.stage().compareTo(previous.stage()) <= 0 || previous.stage() == EtcdRun.Stage.UNKNOWN);
+        return mayRepeat ? previous : latest;
+    }
+
+    static boolean hasStackTrace(List<String> lines) {
+        return lines.stream()
+                .anyMatch(line -> !line.isBlank() && TRACE.matcher(line).find());
     }
 
     /** The newest lines that are useful to people; from the previous run only if the newest has logged nothing. */
@@ -72,22 +83,9 @@ public record EtcdLog(List<String> run, List<String> before) {
         return (begin > 0 ? "…" : "") + line.substring(begin, end) + (end < line.length() ? "…" : "");
     }
 
-    /** The lines of etcd's newest run, from a log file that etcd writes itself. */
-    static List<String> newestRun(List<String> lines) {
-        return lines.subList(Math.max(0, last(BEGINS, lines)), lines.size());
-    }
-
     /** The lines of a unit's log between the last two times that systemd restarted it by itself; none if it did not. */
     static List<String> runBefore(List<String> lines) {
-        List<String> until = lines.subList(0, Math.max(0, last(STARTED_AGAIN, lines)));
-        return until.subList(last(STARTED_AGAIN, until) + 1, until.size());
-    }
-
-    private static int last(Pattern pattern, List<String> lines) {
-        int at = lines.size() - 1;
-        while (at >= 0 && !pattern.matcher(lines.get(at)).find()) {
-            at--;
-        }
-        return at;
+        List<String> until = lines.subList(0, Math.max(0, EtcdRun.lastIndexOf(STARTED_AGAIN, lines)));
+        return until.subList(EtcdRun.lastIndexOf(STARTED_AGAIN, until) + 1, until.size());
     }
 }

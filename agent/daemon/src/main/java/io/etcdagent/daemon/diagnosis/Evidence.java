@@ -2,6 +2,7 @@ package io.etcdagent.daemon.diagnosis;
 
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.HealthObservation;
+import io.etcdagent.daemon.cluster.Liveness;
 import io.etcdagent.daemon.cluster.NodeIdentity;
 import io.etcdagent.daemon.cluster.RollbackDetector.Mark;
 import io.etcdagent.daemon.cluster.UnitHistory.OwnOperation;
@@ -9,6 +10,7 @@ import io.etcdagent.daemon.discovery.LocalMember;
 import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.MemberList;
+import io.etcdagent.daemon.etcd.MemberStatus;
 import io.etcdagent.daemon.unit.UnitState;
 import io.etcdagent.daemon.unit.UnitState.ActiveState;
 import java.net.URI;
@@ -28,6 +30,7 @@ import java.util.stream.Stream;
  *
  * @param configured etcd's settings; empty if they could not be found out
  * @param disk the member's data; empty if it is not known where that is
+ * @param change what changed after etcd exited, so that its log is no longer evidence
  * @param lastOperation the newest operation of this agent
  * @param highWater how far each member's log certainly reached; without members that were never seen
  * @param unseen what could not be checked, each with the reason
@@ -38,6 +41,7 @@ record Evidence(
         Optional<LocalMember> configured,
         Optional<DiskEvidence> disk,
         EtcdLog log,
+        Optional<FileChange> change,
         Optional<OwnOperation> lastOperation,
         Map<MemberId, Mark> highWater,
         List<String> unseen) {
@@ -93,13 +97,18 @@ record Evidence(
         };
     }
 
+    /** The part of etcd's log that is evidence. */
+    EtcdRun run() {
+        return change.isPresent() ? new EtcdRun(List.of()) : log.relevantRun();
+    }
+
     // --- Who is who ---
 
     ClusterView cluster() {
         return check.cluster();
     }
 
-    private List<Member> members() {
+    List<Member> members() {
         return cluster().members().map(MemberList::members).orElse(List.of());
     }
 
@@ -115,10 +124,12 @@ record Evidence(
     }
 
     private Optional<Member> atOwnPeerUrl() {
+        return members().stream().filter(this::isAtOwnPeerUrl).findFirst();
+    }
+
+    boolean isAtOwnPeerUrl(Member member) {
         List<URI> own = configured.map(LocalMember::peerUrls).orElse(List.of());
-        return members().stream()
-                .filter(member -> member.peerUrls().stream().anyMatch(own::contains))
-                .findFirst();
+        return member.peerUrls().stream().anyMatch(own::contains);
     }
 
     boolean isLocal(Member member) {
@@ -145,6 +156,7 @@ record Evidence(
         return sentence.replace("{member}", local())
                 .replace("{unit}", node.unitName())
                 .replace("{data}", data)
+                .replace("{etcdctl}", NextSteps.etcdctl(this))
                 .replace("{status}", node.manualCommands().status())
                 .replace("{log}", node.manualCommands().log())
                 .replace("{settings}", node.manualCommands().settings());
@@ -222,23 +234,72 @@ record Evidence(
                         + successor + ".");
     }
 
+    /**
+     * The member has run before, so it must have data. This needs no quorum. It does not hold while a new member is
+     * waiting to join at this node's peer URL.
+     */
+    Outcome hasJoined() {
+        if (localId().isEmpty()) {
+            return Outcome.unknown("This agent has never seen the member.");
+        }
+        return atOwnPeerUrl().filter(member -> !member.started()).isPresent()
+                ? Outcome.fails("This node was added to the cluster and has not joined yet.")
+                : Outcome.holds(local() + " has been a member of this cluster.");
+    }
+
+    Outcome quorumWithoutMember() {
+        List<Member> serving = cluster().servingVoters();
+        return serving.isEmpty() || cluster().listStale()
+                ? Outcome.fails("No quorum confirms the member list.")
+                : Outcome.holds(serving.stream().map(Member::label).collect(Collectors.joining(", "))
+                        + " form the quorum of cluster "
+                        + cluster().members().orElseThrow().clusterId().hex() + ".");
+    }
+
+    /** Needs proof: a member that rejects this agent, or that this agent cannot reach, may still serve others. */
     Outcome noQuorum() {
         MemberList list = cluster().members().orElse(null);
         if (list == null) {
-            return Outcome.unknown("No member list is known, so it is not known what a quorum is.");
+            return Outcome.unknown("Cannot determine the quorum: no member list is available.");
         }
         int voters = list.voters().size();
-        int reading = cluster().servingVoters().size();
-        long answering = list.voters().stream()
-                .flatMap(voter -> cluster().of(voter.id()).stream())
-                .filter(seen -> seen.status().isPresent())
+        int serving = cluster().servingVoters().size();
+        if (serving > 0) {
+            return Outcome.fails(
+                    "The cluster has a quorum: " + serving + " of " + voters + " voters serve linearizable reads.");
+        }
+        long notDead = list.voters().stream()
+                .filter(voter -> cluster().liveness(voter) != Liveness.DEAD)
                 .count();
-        return reading > 0
-                ? Outcome.fails(
-                        "The cluster has a quorum: " + reading + " of " + voters + " voters serve linearizable reads.")
-                : Outcome.holds("None of the " + voters + " voters serves linearizable reads: " + answering
-                        + (answering == 1 ? " answers" : " answer") + " at all, and a quorum needs " + list.quorum()
-                        + ".");
+        List<MemberStatus> statuses = List.copyOf(cluster().answers().values());
+        boolean leaderless = !statuses.isEmpty()
+                && statuses.stream().allMatch(status -> status.leader().isNone());
+        return notDead < list.quorum() || leaderless
+                ? Outcome.holds("A quorum needs " + list.quorum() + " of " + voters + " voters: " + voterStates(list))
+                : Outcome.fails("The members may have a quorum: " + voterStates(list));
+    }
+
+    /** No voter serves this agent, but that does not prove that the quorum is lost. */
+    Outcome quorumUnknown() {
+        return Outcome.proof(cluster()
+                .members()
+                .filter(list ->
+                        cluster().servingVoters().isEmpty() && !noQuorum().holds())
+                .map(this::voterStates));
+    }
+
+    private String voterStates(MemberList list) {
+        return list.voters().stream().map(this::voterState).collect(Collectors.joining("; ")) + ".";
+    }
+
+    private String voterState(Member voter) {
+        String reason = cluster().silence(voter).orElse("serves");
+        return voter.label()
+                + switch (cluster().liveness(voter)) {
+                    case DEAD -> " is down";
+                    case ALIVE -> " is running, but " + reason;
+                    case UNKNOWN -> " may be running, but " + reason;
+                };
     }
 
     static Condition alarm(String kind) {
@@ -264,7 +325,7 @@ record Evidence(
     Outcome calledByAnotherId() {
         Pattern mismatch =
                 Pattern.compile("streaming request ignored \\(ID mismatch|ignored streaming request; ID mism");
-        return log.lines().stream()
+        return run().lines().stream()
                 .filter(line -> mismatch.matcher(line).find())
                 .findFirst()
                 .map(line -> Outcome.holds("Others also expected another member here: " + EtcdLog.cut(line, 0, 0)))

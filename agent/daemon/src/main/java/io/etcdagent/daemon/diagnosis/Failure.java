@@ -18,20 +18,25 @@ import java.util.stream.Stream;
  * @param proof what proves the failure without a line; none if only the log shows it
  * @param meaning what is wrong
  * @param why why the evidence means that; may be empty
+ * @param exclusions conditions under which a more specific failure is reported instead, any of which is enough
  * @param next what to do next, with the command to run. If replacing the member repairs the failure, what to do before
  *     that
+ * @param thenStart whether etcd has to be started afterwards. That is only advised if its data is usable
  * @param avoid what not to do
  * @param recovery whether replacing the member repairs the failure, if all that it needs is seen to hold
  */
 record Failure(
         String id,
         Severity severity,
+        Kind kind,
         List<Pattern> logs,
         List<Condition> needs,
         List<Condition> proof,
+        List<Condition> exclusions,
         String meaning,
         String why,
-        List<String> next,
+        List<Advice> next,
+        boolean thenStart,
         String avoid,
         RecoveryAdvice recovery) {
 
@@ -52,12 +57,34 @@ record Failure(
         HINT
     }
 
+    /** How a failure relates to the others that are found with it. */
+    enum Kind {
+        CAUSE,
+        /** The member's data is missing or unusable, so etcd must not be started. */
+        DATA,
+        /** Only says how the unit came to be down, which is beside the point if the data is unusable. */
+        UNIT_STATE,
+        /** Explains the line with which etcd exited, without a pattern for that line. */
+        EXIT,
+        /** Like {@link #EXIT}, but only reported if no other failure explains the exit. */
+        FALLBACK
+    }
+
+    /** Steps that depend on the evidence. */
+    @FunctionalInterface
+    interface Advice {
+        List<String> steps(Evidence evidence);
+    }
+
     /** Builds a failure for the catalogue. {@link #avoid} is the last step. */
     static final class Draft {
         private final String id;
         private final Severity severity;
         private final List<Pattern> logs = new ArrayList<>();
-        private final List<String> next = new ArrayList<>();
+        private final List<Advice> next = new ArrayList<>();
+        private Kind kind = Kind.CAUSE;
+        private List<Condition> exclusions = List.of();
+        private boolean thenStart;
         private List<Condition> needs = List.of(Evidence::notServing);
         private List<Condition> proof = List.of();
         private String meaning = "";
@@ -100,13 +127,45 @@ record Failure(
             return this;
         }
 
-        Draft next(String... steps) {
-            next.addAll(List.of(steps));
+        Draft kind(Kind value) {
+            kind = value;
+            return this;
+        }
+
+        Draft unless(Condition... conditions) {
+            exclusions = List.of(conditions);
+            return this;
+        }
+
+        Draft next(String step) {
+            return next(evidence -> List.of(step));
+        }
+
+        Draft next(Advice advice) {
+            next.add(advice);
+            return this;
+        }
+
+        Draft thenStart() {
+            thenStart = true;
             return this;
         }
 
         Failure avoid(String sentence, RecoveryAdvice recovery) {
-            return new Failure(id, severity, logs, needs, proof, meaning, why, next, sentence, recovery);
+            return new Failure(
+                    id,
+                    severity,
+                    recovery == RecoveryAdvice.MENDS ? Kind.DATA : kind,
+                    logs,
+                    needs,
+                    proof,
+                    exclusions,
+                    meaning,
+                    why,
+                    next,
+                    thenStart,
+                    sentence,
+                    recovery);
         }
     }
 }

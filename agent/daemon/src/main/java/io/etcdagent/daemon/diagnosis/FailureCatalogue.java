@@ -4,6 +4,10 @@ import static io.etcdagent.daemon.diagnosis.Evidence.alarm;
 import static io.etcdagent.daemon.diagnosis.Evidence.not;
 import static io.etcdagent.daemon.diagnosis.Evidence.unitFailure;
 import static io.etcdagent.daemon.diagnosis.Evidence.unitResult;
+import static io.etcdagent.daemon.diagnosis.Failure.Kind.DATA;
+import static io.etcdagent.daemon.diagnosis.Failure.Kind.EXIT;
+import static io.etcdagent.daemon.diagnosis.Failure.Kind.FALLBACK;
+import static io.etcdagent.daemon.diagnosis.Failure.Kind.UNIT_STATE;
 import static io.etcdagent.daemon.diagnosis.Failure.Severity.BLOCKING;
 import static io.etcdagent.daemon.diagnosis.Failure.Severity.FATAL;
 import static io.etcdagent.daemon.diagnosis.Failure.Severity.HINT;
@@ -20,7 +24,8 @@ import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
 /**
- * Every known way in which etcd 3.3 to 3.6 fails. To add one, write down what etcd logs, what else must hold, what it
+ * The failures of etcd that need advice of their own. Any other exit is explained by how far etcd got (see {@link
+ * EtcdRun}), so an error that only needs to be quoted gets no entry. To add one, write down what etcd logs, what else must hold, what it
  * means and what to do; {@link Failure} explains each part. {@code printed.txt} among the tests has the lines as each
  * version prints them.
  *
@@ -29,9 +34,6 @@ import java.util.regex.Pattern;
  */
 final class FailureCatalogue {
 
-    /** The failure that is reported if no other one explains etcd's error. */
-    static final String ENDED_WITH_AN_ERROR = "ended-with-an-error";
-
     private static final String NO_FORCE =
             "Do not keep restarting it, and never use --force-new-cluster: it would create a separate cluster.";
     private static final String NO_WIPE =
@@ -39,20 +41,24 @@ final class FailureCatalogue {
     private static final String DATA_IS_GOOD = "Do not touch {data}: the data is not the cause.";
     private static final String SETTINGS_ARE_THE_CAUSE =
             "Do not wipe or replace the member: its settings are the cause.";
+    private static final String DATA_IS_FINE = "Do not wipe or replace the member: its data is fine.";
     private static final String KEEP_TLS = "Do not turn off TLS or replace members because of this.";
 
     static final List<Failure> ALL = List.of(
             // --- The unit: etcd is not run, or not allowed to run ---
             failure("stopped-on-purpose", FATAL)
+                    .kind(UNIT_STATE)
                     .provenBy(Evidence::stoppedOnPurpose)
                     .means("{member} is down because it was stopped on purpose, through this agent.")
                     .because("The agent's own record says so; it lasts until somebody starts the member again.")
-                    .next("When the maintenance is done: etcd-agentctl start")
+                    .next("Finish the maintenance.")
+                    .thenStart()
                     .avoid("Do not start {unit} by hand: its disruption record would stay.", DOES_NOT_HELP),
             failure("unit-masked", FATAL)
                     .provenBy(unitFailure("is masked"))
                     .means("{unit} is masked, so nobody can start it.")
-                    .next("Find out who masked it and why; then: systemctl unmask {unit} && etcd-agentctl start")
+                    .next("Find out who masked it and why; then: systemctl unmask {unit}")
+                    .thenStart()
                     .avoid("Do not unmask it while somebody works on its data.", DOES_NOT_HELP),
             failure("unit-unusable", FATAL)
                     .provenBy(unitFailure("systemd has no unit", "systemd could not load"))
@@ -60,39 +66,91 @@ final class FailureCatalogue {
                     .next("systemctl status {unit}")
                     .next("If another unit runs it, set ETCD_AGENT_UNIT in /etc/default/etcd-agent; restart etcd-agent")
                     .avoid("Do not start etcd beside its unit.", DOES_NOT_HELP),
+            // Before everything that only another start can disprove, because this member must not be started.
+            failure("wiped", FATAL)
+                    .logs("tocommit\\(\\d+\\) is out of range \\[lastIndex\\(0\\)\\]")
+                    .logs("member [0-9a-f]+ has already been bootstrapped")
+                    .needs(Evidence::notServing, DiskEvidence::noHistory, not(Evidence::calledByAnotherId))
+                    .provenBy(Evidence::notServing, not(DiskEvidence::dataPresent), Evidence::hasJoined)
+                    .unless(ExitEvidence::needsDataDirectorySetting)
+                    .means("The data of {member} is gone.")
+                    .because("Its directory was emptied, its volume is not mounted, or its settings point elsewhere.")
+                    .next("If its volume is only not mounted, mount it and diagnose again: findmnt --target {data}")
+                    .avoid(
+                            "Do not start etcd: without its data it could bootstrap an empty cluster, or vote twice.",
+                            MENDS),
             failure("unit-not-set-up", FATAL)
                     .provenBy(Evidence::unitNotSetUp)
                     .means("systemd could not run etcd at all, so etcd has logged nothing.")
                     .next("Correct that setting, or create what it names: systemctl cat {unit}")
-                    .next("Then: systemctl daemon-reload && etcd-agentctl start")
+                    .next("Reload the unit: systemctl daemon-reload")
+                    .thenStart()
                     .avoid(DATA_IS_GOOD, DOES_NOT_HELP),
             failure("killed", BLOCKING)
+                    .kind(UNIT_STATE)
                     .provenBy(Evidence::unitKilled)
                     .means("{member} is down because somebody or the kernel killed its process.")
                     .because("SIGKILL comes from another process, or from the kernel when memory runs out.")
                     .next("Find out who: journalctl -k --grep 'out of memory|oom' -n 20; {status}")
-                    .next("Then start it: etcd-agentctl start")
+                    .thenStart()
                     .avoid("Do not touch {data}: it is not damaged when etcd is killed.", DOES_NOT_HELP),
             failure("start-timed-out", IMPAIRING)
+                    .kind(UNIT_STATE)
                     .provenBy(unitResult("timeout"))
                     .means("systemd gave up waiting for {unit} to be ready.")
                     .because("With Type=notify it is ready once its member has a quorum; systemd waits 90 s for that.")
-                    .next("If others are down too, start them at the same time: systemctl start --no-block {unit}")
-                    .next("{log}")
-                    .avoid("Do not wipe anything: the data is not the cause.", DOES_NOT_HELP),
+                    .next("If other members are down too, on their hosts: etcd-agentctl diagnose")
+                    .thenStart()
+                    .avoid("Do not wipe anything because of this.", DOES_NOT_HELP),
             failure("start-limit", IMPAIRING)
+                    .kind(UNIT_STATE)
                     .provenBy(unitResult("start-limit-hit"))
                     .means("systemd no longer starts {unit}: it exited too often in too short a time.")
                     .because("This is a consequence, not the cause.")
-                    .next("Once the cause is fixed: systemctl reset-failed {unit} && etcd-agentctl start")
+                    .next("Fix the cause: {log}")
+                    .thenStart()
                     .avoid("Do not raise StartLimitBurst= to get past it.", DOES_NOT_HELP),
             failure("stopped", BLOCKING)
+                    .kind(UNIT_STATE)
                     .provenBy(Evidence::unitStopped, not(Evidence::stoppedOnPurpose))
                     .means("{member} is down because {unit} was stopped, or never started, and not by this agent.")
-                    .next("Find out who stopped it: {status}; then start it: etcd-agentctl start")
+                    .next("Find out who stopped it: {status}")
+                    .thenStart()
                     .avoid("Do not replace a member that only has to be started.", DOES_NOT_HELP),
+            failure("changed-since-exit", BLOCKING)
+                    .kind(UNIT_STATE)
+                    .provenBy(ExitEvidence::changedSinceExit)
+                    .means("{member} is down, and has not been started since its settings or files changed.")
+                    .next("See why it exited before the change: {log}")
+                    .thenStart()
+                    .avoid("Do not replace the member because of what etcd logged before the change.", DOES_NOT_HELP),
 
             // --- The member's data and its disk ---
+            failure("stray-member", FATAL)
+                    .kind(DATA)
+                    .provenBy(DiskEvidence::stray, Evidence::quorumWithoutMember)
+                    .means(
+                            "This host is the stray one: its etcd has the data of another cluster than the other members.")
+                    .because("Restoring a snapshot on one host creates a separate cluster. What clients wrote to it"
+                            + " is not in the real cluster, and remains only in the old data.")
+                    .next(NextSteps::replaceStray)
+                    .avoid("Do not touch the members that form the quorum.", HUMAN),
+            failure("data-dir-not-set", FATAL)
+                    .kind(EXIT)
+                    .provenBy(Evidence::notServing, ExitEvidence::needsDataDirectorySetting)
+                    .means("No data directory is set, so etcd looks for {data}, which it cannot create.")
+                    .next("Set ETCD_DATA_DIR (data-dir in a config file) to the member's data directory: {settings}")
+                    .thenStart()
+                    .avoid(SETTINGS_ARE_THE_CAUSE, DOES_NOT_HELP),
+            failure("data-dir-missing", FATAL)
+                    .kind(EXIT)
+                    .provenBy(Evidence::notServing, ExitEvidence::cannotCreateDataDirectory)
+                    .unless(ExitEvidence::needsDataDirectorySetting)
+                    .means("etcd cannot create {data}.")
+                    .next(
+                            "Mount its volume, correct ETCD_DATA_DIR, or create the directory for etcd's user: {settings}")
+                    .thenStart()
+                    .avoid("Do not run etcd as root to work around this.", DOES_NOT_HELP),
             failure("rolled-back", FATAL)
                     .logs("tocommit\\(\\d+\\) is out of range \\[lastIndex\\([1-9]\\d*\\)\\]")
                     .needs(Evidence::notServing, DiskEvidence::dataPresent, not(Evidence::calledByAnotherId))
@@ -103,15 +161,6 @@ final class FailureCatalogue {
                             + " disk snapshot or backup, or a log that was cut off or not synced.")
                     .next("If the host or its disk was restored: do not restore a second member the same way.")
                     .avoid(NO_FORCE, MENDS),
-            failure("wiped", FATAL)
-                    .logs("tocommit\\(\\d+\\) is out of range \\[lastIndex\\(0\\)\\]")
-                    .needs(Evidence::notServing, not(DiskEvidence::snapshotPresent), not(Evidence::calledByAnotherId))
-                    .provenBy(Evidence::notServing, not(DiskEvidence::dataPresent), Evidence::listed)
-                    .means("The data of {member} is gone, but the cluster still relies on it.")
-                    .because("Its log is empty, although this member has acknowledged entries. Either its directory"
-                            + " was emptied, or its volume is not mounted.")
-                    .next("Make sure that the right volume is mounted: findmnt --target {data}")
-                    .avoid(NO_WIPE, MENDS),
             failure("log-and-state-differ", FATAL)
                     .logs("state\\.commit \\d+ is out of range \\[", "cannot use none as id")
                     .needs(Evidence::notServing, DiskEvidence::dataPresent)
@@ -163,20 +212,24 @@ final class FailureCatalogue {
                     .logs("create snapshot directory error")
                     .logs("directory .*,? .*does(?:n't| not) have (?:the )?expected permission.*refus")
                     .provenBy(Evidence::notServing, DiskEvidence::unreadable)
+                    .unless(ExitEvidence::cannotCreateDataDirectory)
                     .means("etcd has no permission to read or write {data}.")
                     .because("Owner, mode or a security module forbids it; files that root copied belong to root.")
                     .next("Compare owner and user: ls -lnR {data} | head -30; systemctl show -p User {unit}")
-                    .next("Give them back to etcd's user with chown -R; then: etcd-agentctl start")
+                    .next("Give them back to etcd's user with chown -R.")
+                    .thenStart()
                     .avoid("Do not run etcd as root to work around this.", DOES_NOT_HELP),
             failure("disk-full", FATAL)
                     .logs("no space left on device", "disk quota exceeded")
                     .needs(DiskEvidence::full)
                     .provenBy(Evidence::notServing, DiskEvidence::full)
                     .means("The file system of {data} is full.")
-                    .next("df -h {data}; delete files that are not etcd's, then: etcd-agentctl start")
+                    .next("Delete files that are not etcd's: df -h {data}")
+                    .thenStart()
                     .avoid("Do not delete files under {data}.", DOES_NOT_HELP),
             failure("disk-failing", FATAL)
                     .logs("input/output error", "read-only file system", "structure needs cleaning")
+                    .unless(ExitEvidence::cannotCreateDataDirectory)
                     .means("The disk that holds {data} is failing.")
                     .next("dmesg -T | tail -50; repair or replace the disk first, then: etcd-agentctl diagnose")
                     .avoid("Do not recover onto a failing disk.", HUMAN),
@@ -196,6 +249,7 @@ final class FailureCatalogue {
                             + " mismatch|checksum error|file size too small)")
                     .logs("unexpected fault address 0x")
                     .needs(Evidence::notServing, DiskEvidence::dataPresent)
+                    .provenBy(Evidence::notServing, DiskEvidence::dataPresent, DiskEvidence::backendDamaged)
                     .means("The backend file of {member} is damaged.")
                     .next("Find out what damaged it; the disk may be failing: dmesg -T | tail -50")
                     .next("See what is left of it: etcd-agentctl db check --file {data}/member/snap/db")
@@ -204,8 +258,8 @@ final class FailureCatalogue {
                     .logs("checkInitialHashKV failed", "found data inconsistency with peers")
                     .means("{member} does not start, because its data differs from the others' at the same revision.")
                     .because("etcd compares hashes before it serves (--experimental-initial-corrupt-check).")
-                    .next("Find out who is in the minority: etcdctl endpoint hashkv --cluster")
-                    .next("If it is this one: etcd-agentctl recover --dry-run")
+                    .next("Compare the other members, with one --rev for all: {etcdctl} endpoint hashkv")
+                    .next("If they agree: etcd-agentctl recover --override data-unusable --reason 'hash mismatch'")
                     .avoid("Do not turn off the check to get it started.", HUMAN),
 
             // --- The program, its settings and its addresses ---
@@ -213,57 +267,46 @@ final class FailureCatalogue {
                     .logs("bind: address already in use")
                     .means("Another process already listens on an address of {member}.")
                     .next("Find it: ss -ltnp; then stop it, or correct etcd's URLs ({settings})")
+                    .thenStart()
                     .avoid(DATA_IS_GOOD, DOES_NOT_HELP),
             failure("address-not-here", FATAL)
                     .logs("bind: cannot assign requested address", "listen tcp[^\"]*no such host")
                     .means("{member} is configured to listen on an address that this host does not have.")
                     .next("Compare the host's addresses (ip -br address) with etcd's URLs ({settings})")
+                    .thenStart()
                     .avoid(DATA_IS_GOOD, DOES_NOT_HELP),
-            failure("unknown-flag", FATAL)
-                    .logs("flag provided but not defined: ", "unknown flag: ", "unknown shorthand flag")
-                    .means("etcd is given a flag that this version does not have.")
-                    .because("A newer version has dropped it, or an older one does not have it yet: 3.6 has no"
-                            + " --enable-v2, 3.7 none that begins with --experimental.")
-                    .next("Remove it from the unit's settings ({settings}), or reinstall the version that has it.")
-                    .avoid(DATA_IS_GOOD, DOES_NOT_HELP),
-            failure("certificate-and-key-exchanged", FATAL)
-                    .logs("PEM inputs may have been switched")
-                    .means("The certificate and key files of {member} are swapped.")
-                    .next("Swap --cert-file and --key-file ({settings}); then: etcd-agentctl start")
-                    .avoid(KEEP_TLS, DOES_NOT_HELP),
             failure("no-certificate-for-https", FATAL)
-                    .logs("TLS key/cert \\(--[a-z-]+, --[a-z-]+\\) must be provided")
+                    .kind(EXIT)
+                    .provenBy(ExitEvidence::exitedBeforeOpeningData, ExitEvidence::httpsWithoutCertificate)
                     .means("{member} is configured to listen with https, but has no certificate for it.")
-                    .because("In a config file, etcd reads cert-file and key-file only under client-transport-security"
-                            + " and peer-transport-security; elsewhere it silently ignores them.")
-                    .next("Set them there ({settings}); then: etcd-agentctl start")
-                    .avoid(KEEP_TLS, DOES_NOT_HELP),
-            failure("flag-and-variable", FATAL)
-                    .logs("conflicting environment variable .*is shadowed by corresponding command-line flag")
-                    .means("{member} gets a setting twice, from a flag and from an environment variable.")
-                    .because("Since 3.4 etcd does not start with both, even if they say the same.")
-                    .next("Remove the flag or the variable ({settings}); systemctl daemon-reload; etcd-agentctl start")
-                    .avoid(DATA_IS_GOOD, DOES_NOT_HELP),
+                    .because("In a config file the keys are cert-file and key-file, without a prefix, under both"
+                            + " client-transport-security and peer-transport-security. etcd ignores other names.")
+                    .next("Set the certificate and the key: {settings}")
+                    .thenStart()
+                    .avoid(DATA_IS_FINE, DOES_NOT_HELP),
             failure("wal-directory-is-a-mount-point", FATAL)
                     .logs("(?:create wal error|failed to create WAL|temporary WAL directory).*: device or resource"
                             + " busy")
                     .means("The directory for the log of {member} is itself a mount point.")
                     .because("etcd creates it under another name and renames it, which a mount point does not allow.")
-                    .next("Set ETCD_WAL_DIR to a directory inside the volume ({settings}); then: etcd-agentctl start")
+                    .next("Set ETCD_WAL_DIR to a directory inside the volume ({settings})")
+                    .thenStart()
                     .avoid("Do not replace the member: nothing was written yet.", DOES_NOT_HELP),
             failure("tls-files", FATAL)
                     .logs("open [^\"]*\\.(?:pem|crt|cert|key|cer)\\b[^\"]*: (?:no such file or directory|permission"
                             + " denied)")
                     .logs("tls: private key does not match public key")
-                    .logs("tls: failed to find any PEM data")
+                    .logs("tls: failed to find .*PEM")
                     .logs("could not get certs")
                     .means("A certificate or key file of etcd is missing, unreadable or does not match.")
                     .next("See which files etcd is configured to use ({settings}); make them readable for its user.")
+                    .thenStart()
                     .avoid(KEEP_TLS, DOES_NOT_HELP),
             failure("name-not-in-initial-cluster", FATAL)
                     .logs("couldn't find local name \\\\?\"[^\"]*\\\\?\" in the initial cluster configuration")
                     .means("ETCD_NAME is not among the names in ETCD_INITIAL_CLUSTER.")
                     .next("Make the two agree ({settings}); the members' names: etcd-agentctl members")
+                    .thenStart()
                     .avoid(SETTINGS_ARE_THE_CAUSE, DOES_NOT_HELP),
             failure("own-url-not-in-initial-cluster", FATAL)
                     .logs("--initial-cluster has .* but missing from --initial-advertise-peer-urls")
@@ -271,6 +314,7 @@ final class FailureCatalogue {
                     .logs("failed to resolve .* to match --initial-cluster")
                     .means("ETCD_INITIAL_ADVERTISE_PEER_URLS differs from this member's entry in ETCD_INITIAL_CLUSTER.")
                     .next("Make the two agree ({settings}); the members' URLs, on another node: etcdctl member list")
+                    .thenStart()
                     .avoid(SETTINGS_ARE_THE_CAUSE, DOES_NOT_HELP),
             failure("host-not-found", BLOCKING)
                     .logs("failed to resolve URL Host", "failed resolving host .*no such host")
@@ -284,8 +328,13 @@ final class FailureCatalogue {
                     .logs("illegal v2store content")
                     .means("This version does not start, because the log of {member} has data of the old v2 API.")
                     .because("etcd 3.6 dropped the v2 store and rejects what it cannot migrate.")
-                    .next("Go back to the previous version; clean up with 3.5: etcdutl check v2store --data-dir {data}")
-                    .avoid("Do not replace it with the new version: the others have the same leftovers.", HUMAN),
+                    .next("If a rolling restart is upgrading the cluster, end it first: etcd-agentctl rollout abort")
+                    .next("Reinstall the previous etcd version on this host; it starts with the same data.")
+                    .thenStart()
+                    .avoid(
+                            "Do not upgrade any member until the v2 keys are deleted and every member has taken a"
+                                    + " snapshot since; see etcd's guide to upgrading to 3.6.",
+                            DOES_NOT_HELP),
             failure("version-too-old", FATAL)
                     .logs("invalid downgrade; .*lower than determined cluster version")
                     .logs("cluster cannot be downgraded")
@@ -293,19 +342,16 @@ final class FailureCatalogue {
                     .means("The etcd installed here is older than the version that the cluster has agreed on.")
                     .because("A cluster is downgraded to an older minor version only on request.")
                     .next("Compare: etcd --version; etcd-agentctl members. Install the version that the others run.")
+                    .thenStart()
                     .avoid("Do not wipe or replace the member: its program is the cause.", DOES_NOT_HELP),
-            failure("settings-refused", FATAL)
-                    .logs("failed to verify flags", "error verifying flags", "invalid value .* for (?:flag -|ETCD_)")
-                    .means("etcd does not accept its settings.")
-                    .next("Correct what the line names: {settings}")
-                    .avoid(DATA_IS_GOOD, DOES_NOT_HELP),
 
             // --- Membership ---
             failure("removal-applied-twice", FATAL)
                     .logs("unexpected removal of unknown (?:remote )?peer")
                     .means("This version of etcd crashes when it applies the removal of a member a second time.")
                     .because("This is a bug of 3.3 and 3.5.0 (etcd-io/etcd#13119); the data is intact.")
-                    .next("Install a newer patch version, which starts with the same data; then: etcd-agentctl start")
+                    .next("Install a newer patch version, which starts with the same data.")
+                    .thenStart()
                     .avoid("Do not replace the member before you have tried that.", HUMAN),
             failure("removed", FATAL)
                     .logs("the member has been permanently removed from the cluster")
@@ -315,20 +361,12 @@ final class FailureCatalogue {
                     .because("etcd exits with status 0 when it learns this, and is restarted again and again.")
                     .next("If it was removed on purpose: systemctl disable --now {unit}")
                     .avoid("Do not start it again on the same data: a removed ID stays removed.", MENDS),
-            failure("wiped-new", FATAL)
-                    .logs("member [0-9a-f]+ has already been bootstrapped")
-                    .means("{member} was started without its data, to bootstrap a cluster that already knows it.")
-                    .because("With ETCD_INITIAL_CLUSTER_STATE=new and without a log, etcd first asks the others.")
-                    .next("Make sure that the right volume is mounted: findmnt --target {data}")
-                    .avoid(
-                            "Do not just set the state to existing: it would rejoin without knowing how it has voted.",
-                            MENDS),
             failure("initial-cluster-differs", FATAL)
                     .logs("error validating peerURLs .*member count is unequal")
                     .means("ETCD_INITIAL_CLUSTER does not name exactly the members that the cluster has.")
                     .because("A joining member compares the two; members that were added but never joined count too.")
                     .next("Compare: etcd-agentctl members; {settings}")
-                    .next("Name every member there, or remove one that is gone: etcdctl member remove ID")
+                    .next("Name every member there, or remove one that is gone: {etcdctl} member remove ID")
                     .avoid("Do not add the member a second time.", HUMAN),
             failure("peer-urls-differ", FATAL)
                     .logs("PeerURLs: no match found for existing member")
@@ -336,8 +374,8 @@ final class FailureCatalogue {
                     .logs("error validating peerURLs ")
                     .means("A peer URL in ETCD_INITIAL_CLUSTER is not the one that the cluster knows.")
                     .because("A joining member compares them one by one, after it has resolved the names.")
-                    .next("Compare: {settings}; on another node: etcdctl member list")
-                    .next("Correct the settings, or the member's entry: etcdctl member update ID --peer-urls=URL")
+                    .next("Compare: {settings}; {etcdctl} member list")
+                    .next("Correct the settings, or the member's entry: {etcdctl} member update ID --peer-urls=URL")
                     .avoid("Do not add the member a second time.", HUMAN),
             failure("peers-not-reached", FATAL)
                     .logs("cannot fetch cluster info from peer urls")
@@ -352,13 +390,14 @@ final class FailureCatalogue {
                     .logs("request sent was ignored .*cluster ID mismatch")
                     .needs(Evidence::anyMemberNotServing)
                     .provenBy(DiskEvidence::ofAnotherCluster)
+                    .unless(DiskEvidence::stray)
                     .means("This etcd, or a member that connects to it, belongs to another cluster.")
                     .because("The cluster ID is derived from the first members and the token. Data of another cluster"
                             + " has another ID, and so has a member started with ETCD_INITIAL_CLUSTER_STATE=new.")
-                    .next("Find the odd one: etcd-agentctl health on each node")
-                    .next("On the odd one, let it join again without its data: etcd-agentctl recover --dry-run")
+                    .next(NextSteps::findOtherCluster)
                     .avoid("Do not touch the members that form the quorum.", HUMAN),
             failure("member-id-mismatch", BLOCKING)
+                    .kind(DATA)
                     .logs("ignored streaming request; ID mismatch")
                     .logs("streaming request ignored \\(ID mismatch")
                     .logs("(?:rejected Raft|cannot process) message to mismatch member")
@@ -368,7 +407,8 @@ final class FailureCatalogue {
                     .because("A member that was removed and added again has a new ID; with its old data, or with"
                             + " another member's, etcd starts with the wrong ID.")
                     .next("Compare the ids: etcd-agentctl members; {log}")
-                    .next("If the data is not this node's: restore its own, or etcd-agentctl recover --dry-run")
+                    .next("If the data is not this node's: restore its own, or replace the member: systemctl stop"
+                            + " {unit}; etcd-agentctl recover --override data-unusable --reason 'wrong data'")
                     .avoid("Do not run two members on copies of the same data.", HUMAN),
             failure("member-not-started", IMPAIRING)
                     .logs("re-configuration failed due to not enough started members")
@@ -376,8 +416,8 @@ final class FailureCatalogue {
                     .logs("not enough started members, rejecting")
                     .logs("started member will be less than quorum")
                     .exactlyIf(Evidence::unstartedMember)
-                    .means("A member was added but never started; it already counts towards the quorum.")
-                    .next("Start it with the settings that member add printed, or remove it: etcdctl member remove ID")
+                    .means("A member was added but never started, which blocks restarts and recoveries.")
+                    .next(NextSteps::resolveUnstarted)
                     .avoid("Do not stop another member meanwhile.", HUMAN),
 
             // --- Certificates that are rejected ---
@@ -425,11 +465,17 @@ final class FailureCatalogue {
                     .logs("stepped down to follower since quorum is not active")
                     .exactlyIf(Evidence::noQuorum)
                     .means("The cluster has no quorum, or this node cannot reach it: nothing can be written.")
-                    .next("On the hosts of members that are down: etcd-agentctl diagnose, then etcd-agentctl start")
-                    .next("If they are up: check the network between the hosts, and port 2380 in the firewall")
+                    .next(NextSteps::restoreQuorum)
                     .avoid(
-                            "Do not use --force-new-cluster or wipe a member: the data of those that are down is good.",
+                            "Do not use --force-new-cluster, wipe a member, or start one that has no data.",
                             DOES_NOT_HELP),
+            failure("quorum-unknown", BLOCKING)
+                    .provenBy(Evidence::quorumUnknown)
+                    .means("Cannot determine whether the cluster has a quorum: no voter serves this agent.")
+                    .because("A member that rejects this agent, or that it cannot reach, may still serve clients.")
+                    .next("If members reject this agent, check its certificate and login: etcd-agent --check-config")
+                    .next(NextSteps::restoreQuorum)
+                    .avoid("Do not rebuild the cluster before you know that its quorum is lost.", DOES_NOT_HELP),
             failure("corrupt", BLOCKING)
                     .logs("etcdserver: corrupt cluster")
                     .logs("alarm CORRUPT raised", "alarm raised.*CORRUPT")
@@ -439,9 +485,12 @@ final class FailureCatalogue {
                     .logs("mismatched hashes \\d+ and \\d+ for revision")
                     .exactlyIf(alarm("CORRUPT"))
                     .means("Members have different data; etcd rejects writes until somebody decides which is right.")
-                    .next("Find out who is in the minority: etcdctl endpoint hashkv --cluster, with one --rev for all")
-                    .next("Stop that member with systemctl, as agents cannot write now; then: etcdctl alarm disarm")
-                    .next("On that node: etcd-agentctl recover --override data-unusable --reason TEXT")
+                    .next("Compare the members: {etcdctl} endpoint hashkv")
+                    .next("If one differs from a majority, on its host: systemctl stop {unit}")
+                    .next("When all running members agree: {etcdctl} alarm disarm")
+                    .next("Then, on its host: etcd-agentctl recover --override data-unusable --reason 'hash mismatch'")
+                    .next("If no majority agrees, stop all but the member that you trust, and on its host:"
+                            + " etcd-agentctl rebuild --dry-run")
                     .avoid("Do not disarm the alarm while the odd member runs.", HUMAN),
             failure("no-space", BLOCKING)
                     .logs("mvcc: database space exceeded")
@@ -449,6 +498,7 @@ final class FailureCatalogue {
                     .logs("alarm NOSPACE raised", "alarm raised.*NOSPACE")
                     .exactlyIf(alarm("NOSPACE"))
                     .means("The data has reached etcd's quota; etcd accepts reads and deletes, but no puts.")
+                    .next(NextSteps::repairOthersFirst)
                     .next("See how to free space, one member at a time: etcd-agentctl alarms clear --dry-run")
                     .next("Do it: etcd-agentctl alarms clear")
                     .avoid("Do not raise the quota before you know what fills it.", DOES_NOT_HELP),
@@ -473,14 +523,32 @@ final class FailureCatalogue {
                     .next("iostat -x 1 5; move other writers off this disk, or etcd to a faster one")
                     .avoid("Do not restart members because of this: elections make it worse.", DOES_NOT_HELP),
 
-            // --- Errors that none of the above explains ---
-            failure(ENDED_WITH_AN_ERROR, FATAL)
-                    .logs("^(?:\\S+ \\S+ )?C \\| ", "^\\{\"level\":\"(?:fatal|panic)\"", "^panic: ", "^fatal error: ")
+            // --- Exits that none of the above explains ---
+            failure("settings-refused", FATAL)
+                    .kind(FALLBACK)
+                    .provenBy(ExitEvidence::exitedBeforeOpeningData)
+                    .means("etcd exited before it opened its data, so the cause is its settings or its host.")
+                    .next("Correct what the line names: {settings}")
+                    .thenStart()
+                    .avoid(DATA_IS_FINE, DOES_NOT_HELP),
+            failure("crashed-loading-data", FATAL)
+                    .kind(FALLBACK)
+                    .provenBy(ExitEvidence::crashedWhileLoadingData)
+                    .means("etcd crashed while it loaded the data of {member}, so that data is the likely cause.")
+                    .next("If etcd was just upgraded, reinstall the previous version instead of replacing the member.")
+                    .next("Check the backend file: etcd-agentctl db check --file {data}/member/snap/db")
+                    .next(
+                            "Replace the member: etcd-agentctl recover --override data-unusable --reason 'crash at start'")
+                    .avoid(NO_WIPE, HUMAN),
+            failure("ended-with-an-error", FATAL)
+                    .kind(FALLBACK)
+                    .provenBy(ExitEvidence::exited)
+                    .unless(ExitEvidence::exitedBeforeOpeningData, ExitEvidence::crashedWhileLoadingData)
                     .means("{member} exited with an error that this agent does not know.")
-                    .because("etcd writes such a line only when it gives up.")
                     .next("Correct what the line names, if it is a setting: {settings}")
                     .next("Read the lines before it: {log}")
                     .next("Search etcd's issues for the line; a newer patch version may start with the same data.")
+                    .thenStart()
                     .avoid("Do not wipe {data} before you know the cause.", HUMAN));
 
     /** etcd rejects strangers every day, which is not a failure. Since 3.5 its message says whether it was a client. */

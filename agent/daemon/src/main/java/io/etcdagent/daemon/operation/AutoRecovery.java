@@ -40,6 +40,8 @@ public final class AutoRecovery implements AutoCloseable {
 
         Optional<OperationView> current();
 
+        PendingWork pendingWork();
+
         void refuseRegardlessOfGates(OperationRequest request) throws RequestRefused;
 
         List<GateView> closedGates(OperationRequest request);
@@ -111,7 +113,10 @@ public final class AutoRecovery implements AutoCloseable {
         Optional<Standing> before = standing;
         // A diagnosis persists only if every look shows it, so a look that fails ends it.
         standing = Optional.empty();
-        if (healthy.getAsBoolean() || requests.current().isPresent()) {
+        // An operator who keeps the member down may be working on its data.
+        if (healthy.getAsBoolean()
+                || requests.current().isPresent()
+                || requests.pendingWork() instanceof PendingWork.StoppedOnPurpose) {
             return;
         }
         Optional<String> found = diagnosis.get().findings().stream()

@@ -277,24 +277,10 @@ public record GateCheck(Dependencies deps) {
 
     /** What a diagnosis means for the replacement of the member: its first finding counts. */
     private static FailureCause causeBy(DiagnosisReport diagnosis) {
-        return rollbackOfStopped(diagnosis)
-                .or(() -> diagnosis.findings().stream().findFirst())
+        return diagnosis.findings().stream()
+                .findFirst()
                 .map(GateCheck::causeBy)
                 .orElseGet(() -> new FailureCause.Unknown(diagnosis.standing() + " Its log shows no known error."));
-    }
-
-    /**
-     * If a disk was rolled back unnoticed, the advice is to stop the member and to recover it, so the stop is not the
-     * cause. This does not apply to a rollback that etcd logged before the stop.
-     */
-    private static Optional<FindingView> rollbackOfStopped(DiagnosisReport diagnosis) {
-        boolean stopped = diagnosis.findings().stream()
-                .findFirst()
-                .filter(finding -> finding.id().equals("stopped-on-purpose"))
-                .isPresent();
-        return diagnosis.findings().stream()
-                .filter(finding -> stopped && finding.id().equals("rolled-back") && finding.evidence() == null)
-                .findFirst();
     }
 
     private static FailureCause causeBy(FindingView finding) {

@@ -365,6 +365,7 @@ public final class Operations implements AutoRecovery.Requests, AutoCloseable {
     }
 
     /** What is still to be finished on this node while no operation runs. */
+    @Override
     public synchronized PendingWork pendingWork() {
         return pending;
     }

@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.unit;
 
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 
@@ -43,6 +44,11 @@ public interface EtcdUnit {
      * @param invocation the id from {@link UnitState#invocation}
      */
     List<String> runLog(String invocation, int lines) throws UnitException;
+
+    /** The files that determine how etcd is started, as far as they are known: unit, settings and program. */
+    default List<Path> settingsFiles() throws UnitException {
+        return List.of();
+    }
 
     /** The timer that starts etcd if this agent dies and does not come back. */
     RescueTimer rescueTimer();

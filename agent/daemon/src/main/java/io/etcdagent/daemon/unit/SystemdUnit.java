@@ -2,9 +2,11 @@ package io.etcdagent.daemon.unit;
 
 import io.etcdagent.daemon.unit.UnitState.ActiveState;
 import io.etcdagent.systemd.Journalctl;
+import io.etcdagent.systemd.ServiceDefinition;
 import io.etcdagent.systemd.Systemctl;
 import io.etcdagent.systemd.SystemdException;
 import io.etcdagent.systemd.UnitName;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.time.Instant;
@@ -50,6 +52,8 @@ public final class SystemdUnit implements EtcdUnit {
 
     private static final Pattern SYSTEMD_MESSAGE =
             Pattern.compile("(?:Starting|Started|Stopped|Stopping|Failed to start) .*\\.");
+
+    private static final Pattern STARTED = Pattern.compile("Started .*\\.");
 
     private final UnitName unit;
     private final Systemctl systemctl;
@@ -237,14 +241,18 @@ public final class SystemdUnit implements EtcdUnit {
     public List<String> runLog(int lines) throws UnitException {
         UnitState state = state();
         if (state.invocation().isEmpty()) {
-            return logTail(lines);
+            // systemd forgets the ID of a unit that was stopped. With Type=simple it only logs that it has started one.
+            List<String> tail = logTail(lines);
+            List<String> latest = sinceStart(tail, STARTING);
+            latest = latest.isEmpty() ? sinceStart(tail, STARTED) : latest;
+            return latest.isEmpty() ? tail : latest;
         }
         List<String> marked = runLog(state.invocation().get(), lines);
         if (!state.down()) {
             return marked;
         }
         // If a process ended at once, the journal may not know which run its lines belong to.
-        List<String> since = sinceStart(logTail(lines));
+        List<String> since = sinceStart(logTail(lines), STARTING);
         return since.size() > marked.size() ? since : marked;
     }
 
@@ -252,10 +260,10 @@ public final class SystemdUnit implements EtcdUnit {
      * The lines that the unit's programs wrote since systemd last started it; empty if systemd logs no start
      * (Type=simple).
      */
-    private List<String> sinceStart(List<String> tail) {
+    private List<String> sinceStart(List<String> tail, Pattern start) {
         int from = tail.size();
         for (int i = 0; i < tail.size(); i++) {
-            if (STARTING.matcher(tail.get(i)).matches()) {
+            if (start.matcher(tail.get(i)).matches()) {
                 from = i;
             }
         }
@@ -270,6 +278,29 @@ public final class SystemdUnit implements EtcdUnit {
 
     private boolean isFromSystemd(String line) {
         return line.startsWith(unit + ": ") || SYSTEMD_MESSAGE.matcher(line).matches();
+    }
+
+    /** {@inheritDoc} Includes every file that the command line names, such as a config file. */
+    @Override
+    public List<Path> settingsFiles() throws UnitException {
+        ServiceDefinition service;
+        try {
+            service = ServiceDefinition.ask(systemctl, unit);
+        } catch (SystemdException e) {
+            throw new UnitException(String.valueOf(e.getMessage()), e);
+        }
+        ServiceProperties paths = ServiceProperties.read(systemctl, unit, List.of("FragmentPath", "DropInPaths"));
+        return Stream.of(
+                        Stream.of(paths.get("FragmentPath")),
+                        Stream.of(paths.get("DropInPaths").split(" ", -1)),
+                        service.environmentFiles().stream().map(ServiceDefinition.VariablesFile::path),
+                        Stream.concat(service.command().stream(), service.environment().stream())
+                                .map(argument -> argument.substring(argument.indexOf('=') + 1)))
+                .flatMap(names -> names)
+                .filter(name -> name.startsWith("/"))
+                .map(Path::of)
+                .filter(Files::isRegularFile)
+                .toList();
     }
 
     @Override

@@ -9,8 +9,10 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertNull;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import io.etcdagent.daemon.cluster.Liveness;
 import io.etcdagent.daemon.diagnosis.DiskEvidence.State;
 import io.etcdagent.daemon.etcd.ClusterId;
+import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.testing.SampleCluster;
 import io.etcdagent.daemon.unit.UnitState;
 import io.etcdagent.daemon.unit.UnitState.ActiveState;
@@ -21,12 +23,15 @@ import io.etcdagent.protocol.DiagnosisReport.RuledOutView;
 import java.time.Duration;
 import java.util.List;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.OptionalLong;
+import java.util.function.Consumer;
 import java.util.stream.Collectors;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** What the diagnosis concludes from the log and from what was seen of the unit, the disk and the cluster. */
 final class DiagnosisTest {
@@ -43,6 +48,10 @@ final class DiagnosisTest {
             "{\"level\":\"warn\",\"msg\":\"apply request took too long\",\"took\":\"231ms\"}";
     private static final String TIMED_OUT =
             "2026-11-27 01:00:00.000000 E | etcdserver: publish error: etcdserver: request timed out";
+    private static final String UNKNOWN_FLAG = "flag provided but not defined: -enable-v2";
+    private static final String BEGINS = "{\"level\":\"info\",\"msg\":\"configuring peer listeners\"}";
+    private static final String OPENS_DATA = "{\"level\":\"info\",\"msg\":\"starting an etcd server\"}";
+    private static final String RUNS = "{\"level\":\"info\",\"msg\":\"starting etcd server\"}";
     private static final UnitState STOPPED = unit(ActiveState.INACTIVE, "dead", "success", 0, 0);
 
     @Test
@@ -63,7 +72,7 @@ final class DiagnosisTest {
 
         assertEquals(ROLLED_BACK, cause.evidence());
         assertTrue(cause.diagnosis().contains("m1 (8000000000000001)"), cause.diagnosis());
-        assertTrue(cause.next().toString().contains("etcd-agentctl recover --dry-run"), cause::toString);
+        assertTrue(cause.next().toString().contains("etcd-agentctl recover"), cause::toString);
         assertTrue(cause.avoid().contains("--force-new-cluster"), cause.avoid());
     }
 
@@ -101,7 +110,7 @@ final class DiagnosisTest {
         DiagnosisReport diagnosis = assertFound("", cluster().logged(ROLLED_BACK, SLOW, BOOTSTRAPPED, TIMED_OUT));
 
         assertTrue(diagnosis.well());
-        assertRuledOut("rolled-back wiped-new no-quorum slow-disk", "is healthy now", diagnosis);
+        assertRuledOut("wiped rolled-back no-quorum slow-disk", "is healthy now", diagnosis);
     }
 
     @Test
@@ -114,7 +123,8 @@ final class DiagnosisTest {
         DiskEvidence begun = disk(State.HOLDS_FILES, 1, OptionalLong.empty(), 50_000_000_000L);
         assertMends("wiped", ended(3, 2).disk(begun).logged(WIPED));
 
-        DiagnosisReport contradicted = assertFound("", ended(3, 2).logged(WIPED));
+        DiagnosisReport contradicted =
+                assertFound("ended-with-an-error", ended(3, 2).logged(WIPED));
         assertRuledOut("wiped", "snapshot at index 100", contradicted);
         assertFalse(contradicted.well());
     }
@@ -125,8 +135,181 @@ final class DiagnosisTest {
         FindingView cause = assertMends("wiped", ended(3, 1).disk(bare(state)));
 
         assertTrue(cause.next().get(0).contains("findmnt --target /var/lib/etcd"));
-        // No quorum confirms that it is a member.
-        assertFound("", ended(3, 1).disk(bare(state)).cluster(seen -> seen.listAge(Duration.ofSeconds(9))));
+    }
+
+    @ParameterizedTest
+    @EnumSource(names = {"EMPTY", "MISSING", "HOLDS_FILES"})
+    void aMemberWithoutDataIsWipedAndNeverToldToStartHoweverItWentDown(State state) {
+        for (boolean quorum : List.of(true, false)) {
+            for (TestEvidence situation : List.of(
+                    down(STOPPED),
+                    down(STOPPED).keptDown(),
+                    down(failed("signal", 9)),
+                    down(failed("timeout", 0)),
+                    down(failed("start-limit-hit", 1)),
+                    down(failed("exit-code", 200)),
+                    ended(3, 1).logged(BOOTSTRAPPED),
+                    ended(3, 2).logged(UNKNOWN_FLAG))) {
+                if (!quorum) {
+                    situation.cluster(DiagnosisTest::loseQuorum);
+                }
+                DiagnosisReport diagnosis =
+                        Diagnosis.of(situation.disk(bare(state)).evidence());
+
+                assertEquals("wiped", cause(diagnosis).id(), diagnosis::toString);
+                assertEquals(RecoveryAdvice.MENDS, cause(diagnosis).recovery());
+                assertFalse(steps(diagnosis).matches("(?s).*ctl start.*"), diagnosis::toString);
+                assertEquals(!quorum, steps(diagnosis).contains("etcd-agentctl rebuild"), diagnosis::toString);
+            }
+        }
+    }
+
+    @Test
+    void aHostWithoutDataThatTheAgentNeverKnewIsNotToldToStartThroughTheAgent() {
+        TestEvidence unknown = down(STOPPED)
+                .disk(bare(State.EMPTY))
+                .cluster(cluster -> cluster.noList().local(Optional.empty()));
+
+        assertFalse(steps(assertFound("stopped", unknown)).contains("etcd-agentctl start"));
+        assertTrue(steps(assertFound("stopped", down(STOPPED))).contains("etcd-agentctl start"));
+    }
+
+    private static void loseQuorum(SampleCluster cluster) {
+        cluster.silent(2).readFails(3).listAge(Duration.ofSeconds(9));
+    }
+
+    private static String steps(DiagnosisReport diagnosis) {
+        return diagnosis.findings().stream()
+                .flatMap(finding -> finding.next().stream())
+                .collect(Collectors.joining("\n"));
+    }
+
+    @Test
+    void membersThatRejectTheAgentOrCannotBeReachedDoNotProveALostQuorum() {
+        for (Liveness liveness : List.of(Liveness.ALIVE, Liveness.UNKNOWN)) {
+            assertFound(
+                    "quorum-unknown",
+                    cluster()
+                            .logged(TIMED_OUT)
+                            .cluster(cluster -> cluster.silent(1, liveness)
+                                    .silent(2, liveness)
+                                    .silent(3)));
+        }
+        // A refused login: they return their status, with a leader, but no key.
+        assertFound(
+                "quorum-unknown",
+                cluster().cluster(cluster -> cluster.readFails(1).readFails(2).readFails(3)));
+        assertFound(
+                "no-quorum",
+                cluster()
+                        .cluster(cluster -> cluster.readFails(1)
+                                .namesLeader(1, MemberId.NONE)
+                                .silent(2, Liveness.UNKNOWN)
+                                .silent(3, Liveness.UNKNOWN)));
+    }
+
+    @ParameterizedTest
+    @ValueSource(
+            strings = {
+                UNKNOWN_FLAG,
+                "/bin/bash: line 1: /usr/local/bin/etcd: No such file or directory",
+                "2026-12-25 20:56:39.089448 I | etcdmain: etcd Version: 3.4.23\n2026-12-25 20:56:39.089841 C | etcdmain: new words",
+                BEGINS + "\n{\"level\":\"fatal\",\"msg\":\"new words\"}",
+                BEGINS + "\npanic: new words"
+            })
+    void anyExitBeforeTheDataIsOpenedIsBlamedOnSettingsOrHostAndQuoted(String log) {
+        String[] lines = log.split("\n", -1);
+
+        FindingView cause = assertFound(
+                "settings-refused", RecoveryAdvice.DOES_NOT_HELP, ended(3, 1).logged(lines));
+
+        assertEquals(lines[lines.length - 1], cause.evidence());
+    }
+
+    @Test
+    void aCrashWhileLoadingPointsToTheDataAndAnExitAtAnUnknownStageToNothing() {
+        assertFound(
+                "crashed-loading-data",
+                RecoveryAdvice.HUMAN,
+                ended(3, 2).logged(BEGINS, OPENS_DATA, "panic: new words"));
+        assertFound("ended-with-an-error", ended(3, 2).logged(BEGINS, OPENS_DATA, RUNS, "panic: new words"));
+        assertFound("ended-with-an-error", ended(3, 1).logged("{\"level\":\"fatal\",\"msg\":\"new words\"}"));
+    }
+
+    @Test
+    void aBadSettingIsReportedBesideALostDisk() {
+        assertFound(
+                "wiped settings-refused", ended(3, 2).disk(bare(State.EMPTY)).logged(UNKNOWN_FLAG));
+    }
+
+    @Test
+    void aDataDirectoryThatCannotBeCreatedIsNotToBeGivenAway() {
+        String line =
+                "2026-12-25 20:56:39.089841 C | etcdmain: cannot access data directory: mkdir m1.etcd: permission denied";
+        TestEvidence situation = ended(3, 1).disk(bare(State.MISSING)).logged(BEGINS, OPENS_DATA, line);
+        assertFound("wiped data-dir-missing", situation);
+
+        DiagnosisReport diagnosis = assertFound("data-dir-not-set", situation.setting("data-dir", ""));
+
+        assertTrue(steps(diagnosis).contains("ETCD_DATA_DIR"));
+        assertFalse(steps(diagnosis).matches("(?s).*(chown|ctl start).*"));
+    }
+
+    @Test
+    void v2DataEndsTheRolloutFirstAndIsNoMatterForRecovery() {
+        DiagnosisReport diagnosis = assertFound(
+                "v2-leftovers",
+                ended(3, 2).logged(BEGINS, OPENS_DATA, RUNS, "panic: detected disallowed v2 WAL for stage"));
+
+        assertEquals(RecoveryAdvice.DOES_NOT_HELP, cause(diagnosis).recovery());
+        assertInOrder(steps(diagnosis), "etcd-agentctl rollout abort", "etcd-agentctl start");
+        assertFalse(steps(diagnosis).matches("(?s).*(etcdutl|recover).*"));
+    }
+
+    @Test
+    void linesFromBeforeALaterStartOrAMembershipChangeAreNoEvidence() {
+        assertFound("settings-refused", ended(3, 2).logged(BEGINS, OPENS_DATA, RUNS, ROLLED_BACK, UNKNOWN_FLAG));
+        assertFound("settings-refused", ended(3, 2).loggedBefore(ROLLED_BACK).logged(UNKNOWN_FLAG));
+        assertFound(
+                "",
+                ended(3, 1).loggedBefore(BEGINS, "bind: address already in use").logged(BEGINS, OPENS_DATA));
+
+        String mismatch = "request cluster ID mismatch";
+        String added = "{\"level\":\"info\",\"msg\":\"added member\"}";
+        assertFound(
+                "cluster-id-mismatch",
+                cluster().cluster(cluster -> cluster.silent(3)).logged(added, mismatch));
+        assertFound("", cluster().cluster(cluster -> cluster.silent(3)).logged(mismatch, added));
+    }
+
+    @Test
+    void whatBlocksARecoveryIsResolvedFirst() {
+        String remove = "etcdctl member remove ";
+        assertInOrder(
+                stepsForLostDisk(cluster -> cluster.alarm(2, "NOSPACE")),
+                remove + SampleCluster.id(1).hex(),
+                "alarms clear",
+                "ctl recover");
+        assertInOrder(
+                stepsForLostDisk(cluster -> cluster.alarm(0, "CORRUPT")), "hashkv", "alarm disarm", "ctl recover");
+        assertInOrder(
+                stepsForLostDisk(cluster -> cluster.unstarted(4, true)),
+                "ETCDCTL_ENDPOINTS=",
+                remove + SampleCluster.id(4).hex(),
+                "ctl recover");
+    }
+
+    private static String stepsForLostDisk(Consumer<SampleCluster> secondProblem) {
+        TestEvidence situation = down(STOPPED).disk(bare(State.EMPTY)).cluster(secondProblem);
+        return String.join("\n", cause(Diagnosis.of(situation.evidence())).next());
+    }
+
+    private static void assertInOrder(String text, String... parts) {
+        int index = 0;
+        for (String part : parts) {
+            index = text.indexOf(part, index);
+            assertTrue(index >= 0, () -> part + " is missing or too early in: " + text);
+        }
     }
 
     @Test
@@ -165,14 +348,17 @@ final class DiagnosisTest {
     /** etcd exits with status 0. If nobody starts it again, the unit looks as if it had been stopped. */
     @Test
     void theCauseComesBeforeWhatFollowsFromIt() {
-        assertFound(
-                "removed stopped",
-                down(STOPPED).cluster(seen -> seen.removed(1)).logged(REMOVED));
+        assertFound("removed", down(STOPPED).cluster(seen -> seen.removed(1)).logged(REMOVED));
     }
 
     @Test
     void aMemberStartedAsNewIsMended() {
-        assertMends("wiped-new", ended(3, 1).logged(BOOTSTRAPPED));
+        assertMends("wiped", ended(3, 1).disk(bare(State.HOLDS_FILES)).logged(BOOTSTRAPPED));
+        // Its volume has been mounted since.
+        assertRuledOut(
+                "wiped",
+                "snapshot at index 100",
+                Diagnosis.of(ended(3, 1).logged(BOOTSTRAPPED).evidence()));
     }
 
     @Test
@@ -181,8 +367,7 @@ final class DiagnosisTest {
                 "rolled-back no-quorum",
                 ended(3, 2).cluster(seen -> seen.silent(2).readFails(3)).logged(ROLLED_BACK));
 
-        assertEquals(1, cause(diagnosis).next().size());
-        assertTrue(cause(diagnosis).next().get(0).contains("recover is refused"), diagnosis::toString);
+        assertInOrder(cause(diagnosis).next().toString(), "etcd-agentctl rebuild --dry-run", "etcd-agentctl recover");
     }
 
     @Test
@@ -190,7 +375,7 @@ final class DiagnosisTest {
         FindingView cause =
                 cause(assertFound("rolled-back no-quorum", ended(1, 2).logged(ROLLED_BACK)));
 
-        assertTrue(cause.next().get(0).contains("etcdutl snapshot restore"), cause::toString);
+        assertTrue(cause.next().toString().contains("etcd-agentctl rebuild --backup"), cause::toString);
     }
 
     @Test
@@ -199,7 +384,8 @@ final class DiagnosisTest {
                 "no-quorum",
                 cluster().cluster(seen -> seen.readFails(1).silent(2).silent(3)));
 
-        assertTrue(cause(diagnosis).reasons().toString().contains("1 answers at all"), diagnosis::toString);
+        assertTrue(
+                cause(diagnosis).reasons().toString().contains("m2 (8000000000000002) is down"), diagnosis::toString);
         assertFalse(diagnosis.well());
     }
 
@@ -235,8 +421,14 @@ final class DiagnosisTest {
 
     @Test
     void anotherClusterAtTheEndpointIsTold() {
-        assertFound(
-                "cluster-id-mismatch", cluster().cluster(seen -> seen.servedBy(SampleCluster.id(9), new ClusterId(5))));
+        TestEvidence stray = cluster().cluster(seen -> seen.servedBy(SampleCluster.id(9), new ClusterId(5)));
+        assertTrue(steps(assertFound("stray-member", stray)).contains("recover --override data-unusable"));
+
+        // Without a quorum of the recorded cluster, this host may be the one to keep.
+        DiagnosisReport undecided =
+                Diagnosis.of(stray.cluster(DiagnosisTest::loseQuorum).evidence());
+        assertEquals("cluster-id-mismatch", cause(undecided).id());
+        assertFalse(steps(undecided).contains("recover"));
     }
 
     @Test
@@ -276,14 +468,14 @@ final class DiagnosisTest {
     @Test
     void whatNobodyKnowsIsToldWithTheLastTenLines() {
         String[] lines = IntStream.rangeClosed(1, 30)
-                .mapToObj(number -> "line " + number)
+                .mapToObj(number -> "2026-11-27 01:00:00.000000 I | line " + number)
                 .toArray(String[]::new);
 
         DiagnosisReport diagnosis = assertFound("", ended(3, 1).logged(lines));
 
         assertFalse(diagnosis.well());
         assertEquals(20, diagnosis.lastLines().size());
-        assertEquals("line 30", diagnosis.lastLines().get(19));
+        assertTrue(diagnosis.lastLines().get(19).endsWith("line 30"));
         assertTrue(diagnosis.standing().contains("etcd.service is activating (auto-restart)"), diagnosis.standing());
     }
 

@@ -8,6 +8,7 @@ import io.etcdagent.daemon.diagnosis.BreakableCluster.Kind;
 import io.etcdagent.testkit.Await;
 import java.io.IOException;
 import java.nio.ByteBuffer;
+import java.nio.ByteOrder;
 import java.nio.channels.FileChannel;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
@@ -52,7 +53,7 @@ final class DiskProvocations {
                 Provocation.of(
                         "data-wiped-new",
                         DiskProvocations::wipe,
-                        ends(1, "has already been bootstrapped").isMended("wiped-new")),
+                        ends(1, "has already been bootstrapped").isMended("wiped")),
                 Provocation.of(
                         "wal-emptied",
                         cluster -> spoilSegment(cluster, segment -> Files.write(segment, new byte[0])),
@@ -77,6 +78,10 @@ final class DiskProvocations {
                         DiskProvocations::overwriteBackend,
                         ends(2, "(failed to|cannot) open database.*invalid database")
                                 .isMended("backend-corrupt")),
+                Provocation.of(
+                        "backend-key-no-revision",
+                        DiskProvocations::shortenRevision,
+                        ends(2, "slice bounds out of range").isMendedWithoutLine("backend-corrupt")),
                 Provocation.of(
                         "data-not-readable",
                         DiskProvocations::forbidReading,
@@ -142,6 +147,24 @@ final class DiskProvocations {
         byte[] nonsense = new byte[10 * PAGE];
         Arrays.fill(nonsense, (byte) 'x');
         Files.write(member.backend(), nonsense);
+        member.start();
+    }
+
+    /** Shortens a key in the bucket of revisions. bbolt does not notice that, but etcd panics when it loads them. */
+    private static void shortenRevision(BreakableCluster cluster) throws IOException {
+        BrokenMember member = withFreshWrites(cluster);
+        ByteBuffer file = ByteBuffer.wrap(Files.readAllBytes(member.backend())).order(ByteOrder.LITTLE_ENDIAN);
+        for (int page = 2 * PAGE; page < file.limit(); page += PAGE) {
+            boolean leaf = file.getShort(page + 8) == 2;
+            int sizeOfFirstKey = page + 24;
+            if (leaf && file.getInt(sizeOfFirstKey) == 17) {
+                file.putInt(page + 20, file.getInt(page + 20) + 12);
+                file.putInt(sizeOfFirstKey, 5);
+                // Keeps the keys in order.
+                file.put(page + 16 + file.getInt(page + 20), new byte[5]);
+            }
+        }
+        Files.write(member.backend(), file.array());
         member.start();
     }
 

@@ -12,6 +12,8 @@ import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.testing.SampleCluster;
 import io.etcdagent.daemon.testing.TestUnit;
+import io.etcdagent.daemon.unit.EtcdUnit;
+import io.etcdagent.daemon.unit.UnitState;
 import io.etcdagent.daemon.unit.UnitState.ActiveState;
 import io.etcdagent.datadir.testing.WalFiles;
 import io.etcdagent.datadir.wal.LockTable;
@@ -22,12 +24,16 @@ import io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice;
 import io.etcdagent.testkit.Await;
 import java.io.IOException;
 import java.io.UncheckedIOException;
+import java.lang.reflect.Proxy;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.attribute.PosixFilePermission;
 import java.time.Duration;
+import java.time.Instant;
+import java.time.temporal.ChronoUnit;
 import java.util.Arrays;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -70,7 +76,7 @@ final class DiskReaderTest {
     // ---- what the names of the files show ----
 
     private static DiskEvidence read(Path data) {
-        return new DiskReader(LockTable.ofKernel(), System::nanoTime).read(member(data), false);
+        return new DiskReader(LockTable.ofKernel(), System::nanoTime).read(member(data), false, false);
     }
 
     @Test
@@ -173,7 +179,7 @@ final class DiskReaderTest {
     void anOlderDiskIsToldBeforeEtcdIsStartedOnIt() throws IOException {
         writeLog();
         FindingView cause = assertFound(
-                "rolled-back stopped",
+                "rolled-back",
                 "Its log on the disk ends with entry 20 of term 7, but had entry 21 ",
                 diagnosis(LAST + 1));
         assertEquals(RecoveryAdvice.MENDS, cause.recovery());
@@ -185,12 +191,12 @@ final class DiskReaderTest {
         writeLog();
         damage(log -> log[new String(log, StandardCharsets.ISO_8859_1).indexOf("key2")] ^= 1);
         FindingView cause = assertFound(
-                "wal-corrupt stopped",
+                "wal-corrupt",
                 "Its log on the disk is damaged: .*" + segment.getFileName() + ": at byte \\d+: ",
                 diagnosis(LAST));
         assertEquals(RecoveryAdvice.MENDS, cause.recovery());
         Files.write(segment, new byte[0]);
-        assertFound("wal-corrupt stopped", "Its log on the disk is damaged: ", diagnosis(LAST));
+        assertFound("wal-corrupt", "Its log on the disk is damaged: ", diagnosis(LAST));
     }
 
     /** Some sectors reached the disk, but those after them did not. */
@@ -198,28 +204,25 @@ final class DiskReaderTest {
     void aTornEndIsNoDamageButWhatItTookIsMissed() throws IOException {
         writeLog();
         damage(log -> Arrays.fill(log, 512, log.length, (byte) 0));
-        assertFound("rolled-back stopped", "Its log on the disk ends with entry ", diagnosis(LAST));
+        assertFound("rolled-back", "Its log on the disk ends with entry ", diagnosis(LAST));
     }
 
     @Test
     void aMissingSegmentIsTold() throws IOException {
         writeLog();
         Files.move(segment, segment.resolveSibling("0000000000000001-00000000000fffff.wal"));
-        assertFound(
-                "wal-missing stopped",
-                "Its log on the disk is incomplete: .*the log begins with entry ",
-                diagnosis(LAST));
+        assertFound("wal-missing", "Its log on the disk is incomplete: .*the log begins with entry ", diagnosis(LAST));
     }
 
     @Test
     void theLogOfAnotherClusterOrMemberIsKnown() throws IOException {
         writeLog(OWN, new ClusterId(5));
         assertFound(
-                "stopped cluster-id-mismatch",
+                "stray-member",
                 "The log on the disk belongs to cluster 5, but the cluster that answers is " + SampleCluster.CLUSTER,
                 diagnosis(LAST));
         writeLog(SampleCluster.id(2), SampleCluster.CLUSTER);
-        assertFound("stopped member-id-mismatch", "The log on the disk belongs to member m2 ", diagnosis(LAST));
+        assertFound("member-id-mismatch", "The log on the disk belongs to member m2 ", diagnosis(LAST));
     }
 
     @Test
@@ -239,10 +242,126 @@ final class DiskReaderTest {
         assertTrue(diagnosis.unseen().toString().contains(words), diagnosis::toString);
     }
 
+    // ---- a member without data ----
+
+    private DiagnosisReport diagnose(TestEvidence situation, Map<String, String> settings, EtcdUnit unit) {
+        Evidence evidence = situation.evidence();
+        Map<String, String> all = new HashMap<>(settings);
+        all.put("data-dir", directory.toString());
+        LocalMember member = new LocalMember(
+                EtcdSettings.of(all, "in a test", Path.of("/")),
+                Optional.empty(),
+                Optional.empty(),
+                Optional.empty(),
+                Optional.empty(),
+                Optional.empty());
+        return new Diagnostics(
+                        evidence.node(),
+                        unit,
+                        evidence::check,
+                        () -> Optional.of(member),
+                        Optional::empty,
+                        new DiskReader(LockTable.ofKernel(), System::nanoTime),
+                        Map::of)
+                .get();
+    }
+
+    private static TestEvidence stopped() {
+        return TestEvidence.down(3, TestEvidence.unit(ActiveState.INACTIVE, "dead", "success", 0, 0));
+    }
+
+    @Test
+    void aBackendFileWithoutAWalIsWiped() throws IOException {
+        Files.createFile(
+                Files.createDirectories(directory.resolve("member/snap")).resolve("db"));
+
+        assertFound("wiped", "", diagnose(stopped(), Map.of(), new TestUnit()));
+    }
+
+    @Test
+    void aSeparateWalDirectoryAndTheDataDirectoryAreBothNeeded(@TempDir Path walDisk) throws IOException {
+        Map<String, String> settings = Map.of("wal-dir", walDisk.resolve("wal").toString());
+        writeLog();
+        Path backend = Files.createFile(directory.resolve("member/snap/db"));
+        assertFound("wiped", "", diagnose(stopped(), settings, new TestUnit()));
+
+        Files.move(directory.resolve("member/wal"), walDisk.resolve("wal"));
+        assertFound("stopped", "", diagnose(stopped(), settings, new TestUnit()));
+
+        Files.delete(backend);
+        assertFound("wiped", "", diagnose(stopped(), settings, new TestUnit()));
+    }
+
+    // ---- lines from before a change ----
+
+    /** A unit whose etcd has logged these lines. */
+    private static EtcdUnit unit(List<Path> settingsFiles, String... lines) {
+        return (EtcdUnit) Proxy.newProxyInstance(
+                EtcdUnit.class.getClassLoader(),
+                new Class<?>[] {EtcdUnit.class},
+                (proxy, method, arguments) ->
+                        method.getName().equals("settingsFiles") ? settingsFiles : List.of(lines));
+    }
+
+    private static TestEvidence failedAt(Instant time) {
+        return TestEvidence.down(
+                3,
+                new UnitState(
+                        ActiveState.FAILED, "failed", Optional.of("run"), Optional.of(time), 0, "exit-code", 1, 0));
+    }
+
+    private static String logLine(String level, Instant time, String error) {
+        return "{\"level\":\"%s\",\"ts\":\"%s\",\"error\":\"%s\"}"
+                .formatted(level, time.truncatedTo(ChronoUnit.SECONDS).plusMillis(1), error);
+    }
+
+    @Test
+    void anErrorIsNoEvidenceOnceTheSettingsOrTheDataHaveChanged(@TempDir Path etc) throws IOException {
+        writeLog();
+        List<Path> settings = List.of(Files.createFile(etc.resolve("etcd.env")));
+        Instant changed = FileChange.latest(settings).orElseThrow().time();
+        Instant later = changed.plusSeconds(60);
+        Instant earlier = changed.minusSeconds(60);
+        String error = "bind: address already in use";
+
+        assertFound(
+                "port-in-use", "", diagnose(failedAt(later), Map.of(), unit(settings, logLine("fatal", later, error))));
+        // The unit's state may be newer than the line, for example after systemctl reset-failed.
+        assertFound(
+                "changed-since-exit",
+                ".*etcd.env changed",
+                diagnose(failedAt(later), Map.of(), unit(settings, logLine("fatal", earlier, error))));
+        assertFound(
+                "changed-since-exit",
+                "",
+                diagnose(failedAt(earlier), Map.of(), unit(List.of(), "panic: page 17 already freed")));
+    }
+
+    @Test
+    void aCertificateErrorIsNoEvidenceOnceTheCertificateWasReplaced(@TempDir Path etc) throws IOException {
+        Path certificate = Files.createFile(etc.resolve("peer.pem"));
+        Instant changed = FileChange.latest(List.of(certificate)).orElseThrow().time();
+        Map<String, String> settings = Map.of("peer-cert-file", certificate.toString());
+        UnitState running =
+                new UnitState(ActiveState.ACTIVE, "running", Optional.of("run"), Optional.empty(), 7, "success", 0, 0);
+        TestEvidence otherDown = TestEvidence.down(3, running)
+                .cluster(cluster -> cluster.alive(1).silent(3));
+        String error = "certificate has expired or is not yet valid";
+
+        assertFound(
+                "certificate-expired",
+                "",
+                diagnose(otherDown, settings, unit(List.of(), logLine("warn", changed.plusSeconds(60), error))));
+        assertEquals(
+                List.of(),
+                diagnose(otherDown, settings, unit(List.of(), logLine("warn", changed.minusSeconds(60), error)))
+                        .findings());
+    }
+
     // ---- how the log is read ----
 
     private DiskEvidence readLog(DiskReader reader) {
-        return reader.read(member(directory), true);
+        return reader.read(member(directory), true, false);
     }
 
     private void assertTrouble(String words, DiskReader reader) {

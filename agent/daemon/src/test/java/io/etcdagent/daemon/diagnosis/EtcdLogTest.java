@@ -22,7 +22,9 @@ final class EtcdLogTest {
 
     @Test
     void theNewestRunInAFileBeginsWithWhatEveryStartLogs() {
-        assertEquals(List.of("a", "b"), EtcdLog.newestRun(List.of("a", "b")));
-        assertEquals(List.of(BEGINS, "c"), EtcdLog.newestRun(List.of("a", BEGINS, "b", BEGINS, "c")));
+        assertEquals(List.of("a", "b"), EtcdRun.latestIn(List.of("a", "b")).lines());
+        assertEquals(
+                List.of(BEGINS, "c"),
+                EtcdRun.latestIn(List.of("a", BEGINS, "b", BEGINS, "c")).lines());
     }
 }

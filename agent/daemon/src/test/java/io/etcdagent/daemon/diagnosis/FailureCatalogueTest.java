@@ -4,6 +4,7 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import io.etcdagent.protocol.DiagnosisReport.FindingView;
 import io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice;
 import java.io.IOException;
 import java.io.InputStream;
@@ -54,7 +55,14 @@ final class FailureCatalogueTest {
     @ParameterizedTest
     @MethodSource("printed")
     void aLineSpeaksOfOneFailure(Printed printed) {
-        assertEquals(Optional.of(printed.id()), mentionedIn(printed.line()));
+        Optional<String> found = mentionedIn(printed.line())
+                .or(() -> Diagnosis.of(
+                                TestEvidence.ended(3, 1).logged(printed.line()).evidence())
+                        .findings()
+                        .stream()
+                        .findFirst()
+                        .map(FindingView::id));
+        assertEquals(Optional.of(printed.id()), found);
     }
 
     @ParameterizedTest
@@ -75,8 +83,7 @@ final class FailureCatalogueTest {
                 .filter(printed -> printed.id().equals(failure.id()))
                 .map(Printed::version)
                 .collect(Collectors.toCollection(TreeSet::new));
-        assertEquals(failure.logs().isEmpty(), versions.isEmpty(), failure.id());
-        assertTrue(versions.isEmpty() || versions.size() > 1, failure.id());
+        assertTrue(failure.logs().isEmpty() || versions.size() > 1, failure.id());
         assertFalse(failure.logs().isEmpty() && failure.proof().isEmpty(), "nothing shows " + failure.id());
         assertFalse(failure.needs().isEmpty(), "a line alone is no diagnosis");
     }
@@ -91,7 +98,9 @@ final class FailureCatalogueTest {
         assertTrue(failure.why().isEmpty() || failure.why().endsWith("."), failure.why());
         assertTrue(!failure.next().isEmpty() || failure.recovery() == RecoveryAdvice.MENDS, failure.id());
         Evidence evidence = TestEvidence.of(3).evidence();
-        Stream.concat(Stream.of(failure.meaning(), failure.why(), failure.avoid()), failure.next().stream())
+        Stream.concat(
+                        Stream.of(failure.meaning(), failure.why(), failure.avoid()),
+                        failure.next().stream().flatMap(advice -> advice.steps(evidence).stream()))
                 .map(evidence::named)
                 .forEach(words -> assertFalse(words.matches(".*[{}].*"), words));
     }
@@ -100,11 +109,10 @@ final class FailureCatalogueTest {
     void idsAreUniqueAndThoseThatOthersRelyOnAreThere() {
         List<String> ids = FailureCatalogue.ALL.stream().map(Failure::id).toList();
         assertEquals(ids.size(), Set.copyOf(ids).size(), ids.toString());
-        assertTrue(ids.contains("stopped-on-purpose"), ids.toString());
         List<String> mended = FailureCatalogue.ALL.stream()
                 .filter(failure -> failure.recovery() == RecoveryAdvice.MENDS)
                 .map(Failure::id)
                 .toList();
-        assertTrue(mended.containsAll(List.of("rolled-back", "wiped", "removed", "wiped-new")), mended.toString());
+        assertTrue(mended.containsAll(List.of("rolled-back", "wiped", "removed")), mended.toString());
     }
 }

@@ -56,6 +56,11 @@ record Outcome(Set<Integer> exits, Pattern prints, Optional<Cause> cause) {
         return of(new Cause(id, false, false));
     }
 
+    /** The disk is the evidence, and replacing the member is the solution. */
+    Outcome isMendedWithoutLine(String id) {
+        return of(new Cause(id, true, false));
+    }
+
     private Outcome of(Cause expected) {
         return new Outcome(exits, prints, Optional.of(expected));
     }

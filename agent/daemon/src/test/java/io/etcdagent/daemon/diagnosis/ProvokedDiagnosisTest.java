@@ -111,7 +111,11 @@ final class ProvokedDiagnosisTest {
 
     private static void assertNames(Cause expected, Outcome outcome, DiagnosisReport diagnosis) {
         assertFalse(diagnosis.findings().isEmpty(), () -> "nothing is found wrong: " + diagnosis);
-        FindingView found = diagnosis.findings().get(0);
+        // To provoke an error of a joining member, its data is deleted, and the diagnosis says that first.
+        FindingView first = diagnosis.findings().get(0);
+        FindingView found = first.id().equals("wiped") && !expected.mended()
+                ? diagnosis.findings().get(1)
+                : first;
         assertEquals(expected.id(), found.id(), () -> diagnosis.toString());
         assertEquals(expected.mended(), found.recovery() == RecoveryAdvice.MENDS, found.id());
         assertFalse(found.reasons().isEmpty(), "no reasons");

@@ -27,7 +27,18 @@ final class SettingProvocations {
                         "unknown-flag",
                         SettingProvocations::addUnknownFlag,
                         ends(2, "flag provided but not defined: -no-longer-known")
-                                .means("unknown-flag")),
+                                .means("settings-refused")),
+                Provocation.of(
+                        "https-without-certificate",
+                        SettingProvocations::listenWithHttps,
+                        ends(1, "KeyFile and CertFile are not presented").means("no-certificate-for-https")),
+                Provocation.of(
+                        "unknown-cipher-suite",
+                        cluster -> {
+                            cluster.broken().set("cipher-suites", "TLS_NONE");
+                            cluster.broken().start();
+                        },
+                        ends(1, "unexpected TLS cipher suite").means("settings-refused")),
                 Provocation.of(
                         "malformed-setting",
                         SettingProvocations::malform,
@@ -57,5 +68,11 @@ final class SettingProvocations {
     private static void malform(BreakableCluster cluster) {
         cluster.broken().set("heartbeat-interval", "soon");
         cluster.broken().start();
+    }
+
+    private static void listenWithHttps(BreakableCluster cluster) {
+        BrokenMember member = cluster.broken();
+        member.set("listen-peer-urls", member.setting("listen-peer-urls").replace("http:", "https:"));
+        member.start();
     }
 }

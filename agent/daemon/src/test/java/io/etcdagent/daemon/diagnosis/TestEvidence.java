@@ -20,6 +20,7 @@ import io.etcdagent.protocol.Phase;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.time.Instant;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -40,6 +41,13 @@ final class TestEvidence {
     private Optional<CertificateFacts> certificate = Optional.empty();
     private Optional<OwnOperation> work = Optional.empty();
     private Map<MemberId, Mark> marks = Map.of();
+    private final Map<String, String> values = new HashMap<>(Map.of(
+            "name",
+            "m1",
+            "data-dir",
+            DATA.toString(),
+            "initial-advertise-peer-urls",
+            SampleCluster.peerUrl(1).toString()));
     private List<String> run = List.of();
     private List<String> before = List.of();
 
@@ -72,10 +80,12 @@ final class TestEvidence {
         return new DiskEvidence(
                 DATA,
                 state,
+                DATA.resolve("member/wal"),
                 segments,
                 segments > 0,
                 snapshot,
                 OptionalLong.of(free),
+                Optional.empty(),
                 Optional.empty(),
                 Optional.empty());
     }
@@ -111,6 +121,11 @@ final class TestEvidence {
         return this;
     }
 
+    TestEvidence setting(String name, String value) {
+        values.put(name, value);
+        return this;
+    }
+
     TestEvidence keptDown() {
         work = Optional.of(new OwnOperation(
                 "op-1", OperationKind.STOP, OperationState.RUNNING, Phase.BETWEEN, Optional.of("run")));
@@ -139,19 +154,14 @@ final class TestEvidence {
                 Optional.of(configured()),
                 disk,
                 new EtcdLog(run, before),
+                Optional.empty(),
                 work,
                 marks,
                 List.of());
     }
 
     private LocalMember configured() {
-        EtcdSettings settings = EtcdSettings.of(
-                Map.of(
-                        "name", "m1",
-                        "data-dir", DATA.toString(),
-                        "initial-advertise-peer-urls", SampleCluster.peerUrl(1).toString()),
-                "in /etc/default/etcd",
-                Path.of("/var/lib/etcd-data"));
+        EtcdSettings settings = EtcdSettings.of(values, "in /etc/default/etcd", Path.of("/var/lib/etcd-data"));
         return new LocalMember(
                 settings,
                 Optional.empty(),

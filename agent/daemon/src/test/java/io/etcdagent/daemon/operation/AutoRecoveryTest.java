@@ -70,6 +70,16 @@ class AutoRecoveryTest {
     }
 
     @Test
+    void aMemberThatAnOperatorKeepsDownIsLeftAlone() {
+        diagnosis = diagnosed("rolled-back", RecoveryAdvice.MENDS);
+        desk.pending = new PendingWork.StoppedOnPurpose("for maintenance");
+
+        lookFor(STANDS_FOR.multipliedBy(3));
+
+        assertEquals(List.of(), desk.submitted);
+    }
+
+    @Test
     void aMemberThatIsHealthyIsNotDiagnosed() {
         healthy = true;
 
@@ -311,6 +321,12 @@ class AutoRecoveryTest {
         private List<GateView> closed = List.of();
         private boolean rejects;
         private boolean takesNothing;
+        private PendingWork pending = new PendingWork.None();
+
+        @Override
+        public PendingWork pendingWork() {
+            return pending;
+        }
 
         @Override
         public OperationView submit(

@@ -271,4 +271,16 @@ class SystemdUnitTest {
         assertEquals(List.of("starting", "member a", "member b", "ended"), unit().runLog(100));
         assertEquals(List.of("member b", "ended"), unit().runLog(INVOCATION, 2));
     }
+
+    @Test
+    void logOfAStoppedUnitHasOnlyItsLatestRun() throws Exception {
+        systemd.unit(FORGOTTEN);
+        for (String start : List.of("Starting etcd...", "Started etcd.")) {
+            Files.write(
+                    systemd.directory().resolve("journal"),
+                    List.of(start, "panic: earlier", "etcd.service: Failed.", start, "latest", "Stopped etcd."));
+
+            assertEquals(List.of("latest"), unit().runLog(100));
+        }
+    }
 }

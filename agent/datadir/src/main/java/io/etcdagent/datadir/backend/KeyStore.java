@@ -306,7 +306,13 @@ public final class KeyStore {
 
     /** Checks every page and every entry. */
     public BoltCheck.Result check() throws IOException {
+        return check(() -> {});
+    }
+
+    /** Like {@link #check()}, and calls {@code beforeEntry} for each entry, which may throw to end the check. */
+    public BoltCheck.Result check(Runnable beforeEntry) throws IOException {
         return BoltCheck.of(file, (bucket, key, value) -> {
+            beforeEntry.run();
             switch (bucket) {
                 case "key" -> {
                     if (isRevisionBump(key, value)) {

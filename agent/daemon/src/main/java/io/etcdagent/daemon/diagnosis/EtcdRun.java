@@ -1,0 +1,114 @@
+package io.etcdagent.daemon.diagnosis;
+
+import java.time.Instant;
+import java.time.OffsetDateTime;
+import java.time.format.DateTimeFormatter;
+import java.time.format.DateTimeParseException;
+import java.util.List;
+import java.util.Locale;
+import java.util.Optional;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
+
+/**
+ * The log of one etcd process: how far it got, and why it exited. It depends only on the order in which etcd starts
+ * (etcdmain/etcd.go, embed/etcd.go), not on what went wrong.
+ */
+record EtcdRun(List<String> lines) {
+
+    /** How far etcd got, in the order of its start. */
+    enum Stage {
+        /** The log does not show it, because the log level is too high or the beginning is missing. */
+        UNKNOWN,
+        /** etcd has not opened its data yet. */
+        CONFIGURING,
+        LOADING_DATA,
+        RUNNING
+    }
+
+    /** etcd prints these before it has set up its logger, so at any log level. */
+    private static final String PARSE_ERROR = "failed to verify flags|error verifying flags|pkg/flags: conflicting"
+            + "|\"level\":\"fatal\".*\"caller\":\"flags/|^flag provided but not defined|^flag needs an argument"
+            + "|^bad flag syntax|^invalid (?:boolean )?value ";
+
+    private static final Pattern BEGINS =
+            Pattern.compile(PARSE_ERROR + "|\"Running: \"|etcdmain: etcd Version: |configuring peer listeners");
+    private static final Pattern OPENS_DATA = Pattern.compile("starting an etcd server|embed: name = ");
+    private static final Pattern RUNS = Pattern.compile("starting etcd server|etcdserver: starting server");
+
+    private static final String CRASH = "^panic: |^fatal error: |^\\{\"level\":\"panic\"";
+    private static final Pattern CRASHES = Pattern.compile(CRASH);
+    private static final Pattern EXITS = Pattern.compile(
+            PARSE_ERROR + "|" + CRASH + "|^(?:\\S+ \\S+ )?C \\| |^\\{\"level\":\"fatal\"|^\\S+ (?:fatal|panic) ");
+
+    /** A line of one of etcd's loggers: zap with JSON, zap for the console, or capnslog. */
+    private static final Pattern LOGGED = Pattern.compile("^\\{\"level\":|^\\d{4}-\\d\\d-\\d\\d[T ]|^[A-Z] \\| |^raft");
+
+    private static final Pattern MEMBERSHIP_CHANGE = Pattern.compile(
+            "\"msg\":\"(?:added|removed|updated) member\"|membership: (?:added|removed|updated) member ");
+
+    /** Only zap's time: capnslog writes no time zone. */
+    private static final Pattern TIME = Pattern.compile("^\\{\"level\":\"\\w+\",\"ts\":\"([^\"]+)\"");
+
+    private static final DateTimeFormatter ZAP_TIME =
+            DateTimeFormatter.ofPattern("uuuu-MM-dd'T'HH:mm:ss[.SSSSSS][.SSS]XX", Locale.ROOT);
+
+    /** The latest run in lines that may cover several. */
+    static EtcdRun latestIn(List<String> lines) {
+        return new EtcdRun(lines.subList(Math.max(0, lastIndexOf(BEGINS, lines)), lines.size()));
+    }
+
+    Stage stage() {
+        if (contains(RUNS)) {
+            return Stage.RUNNING;
+        }
+        if (contains(OPENS_DATA)) {
+            return Stage.LOADING_DATA;
+        }
+        // If no line is etcd's, a wrapper or the loader has failed.
+        boolean neverRan = !lines.isEmpty() && !contains(LOGGED) && !hasCrashed() && !EtcdLog.hasStackTrace(lines);
+        return neverRan || contains(BEGINS) ? Stage.CONFIGURING : Stage.UNKNOWN;
+    }
+
+    /** The line with which etcd gave up. */
+    Optional<String> exitLine() {
+        return lines.stream().filter(line -> EXITS.matcher(line).find()).findFirst();
+    }
+
+    /** Whether etcd panicked, as opposed to exiting with an error. */
+    boolean hasCrashed() {
+        return contains(CRASHES);
+    }
+
+    /** The lines since the members last changed. Earlier ones may be about a member that no longer exists. */
+    List<String> sinceMembershipChange() {
+        int change = lastIndexOf(MEMBERSHIP_CHANGE, lines);
+        // etcd may still apply entries while it shuts down.
+        int exit = exitLine().map(lines::indexOf).orElse(lines.size());
+        return lines.subList(Math.min(change + 1, exit), lines.size());
+    }
+
+    /** When a line was logged; empty if it does not say. */
+    static Optional<Instant> timeOf(String line) {
+        Matcher time = TIME.matcher(line);
+        try {
+            return time.find()
+                    ? Optional.of(OffsetDateTime.parse(time.group(1), ZAP_TIME).toInstant())
+                    : Optional.empty();
+        } catch (DateTimeParseException e) {
+            return Optional.empty();
+        }
+    }
+
+    private boolean contains(Pattern pattern) {
+        return lastIndexOf(pattern, lines) >= 0;
+    }
+
+    static int lastIndexOf(Pattern pattern, List<String> lines) {
+        int index = lines.size() - 1;
+        while (index >= 0 && !pattern.matcher(lines.get(index)).find()) {
+            index--;
+        }
+        return index;
+    }
+}

@@ -1,0 +1,202 @@
+package io.etcdagent.daemon.diagnosis;
+
+import io.etcdagent.daemon.cluster.ClusterView;
+import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
+import io.etcdagent.daemon.discovery.LocalMember;
+import io.etcdagent.daemon.discovery.SourcedValue;
+import io.etcdagent.daemon.etcd.Member;
+import io.etcdagent.daemon.etcd.MemberList;
+import java.net.URI;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Optional;
+import java.util.function.Function;
+import java.util.stream.Collectors;
+
+/**
+ * Advice that depends on the state of the cluster. If several things are wrong, the steps are in an order in which no
+ * command is refused because of another problem.
+ */
+final class NextSteps {
+
+    private static final String RECOVER = "etcd-agentctl recover";
+
+    private NextSteps() {}
+
+    /** Starts etcd, unless it has no data: it would then bootstrap an empty cluster. */
+    static String start(Evidence evidence) {
+        if (!DiskEvidence.dataPresent(evidence).fails()) {
+            return "Then start it: etcd-agentctl start";
+        }
+        return evidence.hasJoined().holds()
+                ? "Then check again: etcd-agentctl diagnose"
+                : "{data} holds no data. If this host was a member, replace it: " + RECOVER
+                        + ". Only to create a new cluster: systemctl start --no-block {unit}";
+    }
+
+    /** Replaces the local member, whose data is unusable. */
+    static List<String> replace(Evidence evidence) {
+        return replace(evidence, RECOVER);
+    }
+
+    /** The data is sound and may have writes that exist nowhere else, so the operator has to confirm. */
+    static List<String> replaceStray(Evidence evidence) {
+        return replace(evidence, RECOVER + " --override data-unusable --reason 'stray cluster'");
+    }
+
+    private static List<String> replace(Evidence evidence, String command) {
+        ClusterView cluster = evidence.cluster();
+        MemberList list = cluster.members().orElse(null);
+        if (list == null) {
+            return List.of("No member list is available. On the other members' hosts: etcd-agentctl diagnose");
+        }
+        List<Member> others = list.members().stream()
+                .filter(member -> !evidence.isLocal(member))
+                .toList();
+        if (others.stream().allMatch(Member::learner)) {
+            return List.of("This is the only voter. To restore a backup, which loses every later write:"
+                    + " etcd-agentctl rebuild --backup FILE");
+        }
+        List<String> steps = new ArrayList<>();
+        if (evidence.check().unit().filter(unit -> unit.mainPid() != 0).isPresent()) {
+            steps.add(
+                    isNeededForQuorum(evidence, list)
+                            ? "Leave etcd running: the quorum depends on it."
+                            : "Stop etcd: systemctl stop {unit}");
+        }
+        long healthy = others.stream()
+                .filter(member -> !member.learner() && cluster.illness(member).isEmpty())
+                .count();
+        if (cluster.servingVoters().isEmpty()) {
+            steps.add("Replacing it needs a quorum. Wait if the other members can restore one; otherwise, on the host"
+                    + " with the newest data: etcd-agentctl rebuild --dry-run");
+            steps.add("After either, replace this member: " + command);
+            return steps;
+        }
+        if (healthy < list.quorum()) {
+            steps.add("Replacing it needs " + list.quorum() + " other healthy voters, but there are only " + healthy
+                    + ". On the hosts of " + unhealthyOthers(evidence) + ": etcd-agentctl diagnose");
+            steps.add("Then check again here: etcd-agentctl diagnose");
+            return steps;
+        }
+        others.stream()
+                .filter(member -> member.learner() || !member.started())
+                .filter(member -> !evidence.isAtOwnPeerUrl(member))
+                .forEach(member -> steps.add(clearJoining(cluster, member)));
+        if (Evidence.alarm("CORRUPT").outcome(evidence).holds()) {
+            steps.add("The CORRUPT alarm blocks the recovery. Compare the other members: {etcdctl} endpoint hashkv");
+            steps.add("Only if all hashes are equal: {etcdctl} alarm disarm");
+        }
+        if (Evidence.alarm("NOSPACE").outcome(evidence).holds()) {
+            // The restart lock needs a lease, which etcd refuses, and clearing the alarm needs every listed member.
+            evidence.localMember()
+                    .ifPresent(local -> steps.add("The NOSPACE alarm blocks the recovery, and cannot be cleared while"
+                            + " this member is listed. Remove it: {etcdctl} member remove "
+                            + local.id().hex()));
+            steps.add("On the host of a healthy member: etcd-agentctl alarms clear");
+        }
+        steps.add("Replace the member; its old data is kept: " + command);
+        return steps;
+    }
+
+    private static boolean isNeededForQuorum(Evidence evidence, MemberList list) {
+        List<Member> serving = evidence.cluster().servingVoters();
+        return serving.stream().anyMatch(evidence::isLocal) && serving.size() <= list.quorum();
+    }
+
+    private static String clearJoining(ClusterView cluster, Member member) {
+        String id = member.id().hex();
+        return cluster.silence(member).isEmpty()
+                ? "Only one member can join at a time. Wait until " + member.label()
+                        + " is a voter, or promote it: {etcdctl} member promote " + id
+                : "Only one member can join at a time. Unless " + member.label() + " at " + member.peerUrls()
+                        + " is being recovered now, remove it: {etcdctl} member remove " + id;
+    }
+
+    static List<String> resolveUnstarted(Evidence evidence) {
+        return evidence.members().stream()
+                .filter(member -> !member.started())
+                .map(member -> evidence.isAtOwnPeerUrl(member)
+                        ? "Let this node join as member " + member.id().hex() + ": " + RECOVER + " --dry-run"
+                        : "Start etcd at " + member.peerUrls() + ", or remove the member: {etcdctl} member remove "
+                                + member.id().hex())
+                .toList();
+    }
+
+    /** When to wait and when to rebuild. Only the agent of each member knows the state of its data. */
+    static List<String> restoreQuorum(Evidence evidence) {
+        List<String> steps = new ArrayList<>();
+        boolean othersSilent = evidence.members().stream()
+                .anyMatch(member -> !evidence.isLocal(member)
+                        && evidence.cluster().status(member.id()).isEmpty());
+        if (othersSilent) {
+            steps.add("See whether the other members still have their data. On their hosts: etcd-agentctl diagnose");
+        }
+        if (evidence.members().size() != 1) {
+            steps.add("If they are running, check the network between the hosts, and the peer port in the firewall.");
+        }
+        String majority = evidence.cluster()
+                .members()
+                .map(list -> list.quorum() + " of " + list.voters().size() + " voters")
+                .orElse("most voters");
+        steps.add("Wait if " + majority + " can come back with their data: the quorum then returns without any loss.");
+        steps.add("Only if they cannot, on the host with the newest data: etcd-agentctl rebuild --dry-run");
+        steps.add("If no member has usable data: etcd-agentctl rebuild --backup FILE --dry-run");
+        return steps;
+    }
+
+    /** For commands that need every member. */
+    static List<String> repairOthersFirst(Evidence evidence) {
+        return evidence.otherMemberNotServing().holds()
+                ? List.of("First, on the hosts of " + unhealthyOthers(evidence) + ": etcd-agentctl diagnose")
+                : List.of();
+    }
+
+    static List<String> findOtherCluster(Evidence evidence) {
+        if (evidence.cluster().foreign().isPresent()) {
+            return List.of(evidence.cluster().foreign().get().remedy());
+        }
+        if (evidence.notServing().fails()) {
+            return List.of("This member belongs to the quorum. On the hosts of " + unhealthyOthers(evidence)
+                    + ": etcd-agentctl diagnose");
+        }
+        return evidence.check().unit().filter(unit -> unit.mainPid() != 0).isPresent()
+                ? List.of("To see which cluster its data belongs to: systemctl stop {unit}; etcd-agentctl diagnose")
+                : List.of("See which cluster has a quorum. On the other members' hosts: etcd-agentctl health");
+    }
+
+    private static String unhealthyOthers(Evidence evidence) {
+        String labels = evidence.members().stream()
+                .filter(member -> !evidence.isLocal(member)
+                        && evidence.cluster().illness(member).isPresent())
+                .map(Member::label)
+                .collect(Collectors.joining(", "));
+        return labels.isEmpty() ? "the other members" : labels;
+    }
+
+    /**
+     * etcdctl for the voters that serve, so that it works on this host while its own member is down. Variables are used
+     * because etcdctl rejects a flag if the operator's shell already has the variable.
+     */
+    static String etcdctl(Evidence evidence) {
+        ClusterView cluster = evidence.cluster();
+        String endpoints = cluster.servingVoters().stream()
+                .flatMap(voter -> cluster.of(voter.id()).flatMap(MemberObservation::endpoint).stream())
+                .map(URI::toString)
+                .collect(Collectors.joining(","));
+        return (endpoints.isEmpty() ? "" : "ETCDCTL_ENDPOINTS=" + endpoints + " ")
+                + variable("ETCDCTL_CACERT", evidence, LocalMember::ca)
+                + variable("ETCDCTL_CERT", evidence, LocalMember::certificate)
+                + variable("ETCDCTL_KEY", evidence, LocalMember::key)
+                + "etcdctl";
+    }
+
+    private static String variable(
+            String name, Evidence evidence, Function<LocalMember, Optional<SourcedValue<Path>>> file) {
+        return evidence.configured()
+                .flatMap(file)
+                .map(path -> name + "=" + path.value() + " ")
+                .orElse("");
+    }
+}
