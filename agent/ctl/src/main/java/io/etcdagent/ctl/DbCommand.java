@@ -283,6 +283,11 @@ final class DbCommand {
                             .orElse(""));
             lines.add("  authentication  " + (info.authentication() ? "on: " : "off: ") + info.users() + " users, "
                     + info.roles() + " roles");
+            lines.add("  leases          " + info.leases()
+                    + (info.leaseBytes() == 0
+                            ? ""
+                            : ", in " + FileSize.of(info.leaseBytes()) + " ("
+                                    + 100 * info.leaseBytes() / info.fileBytes() + "% of the file)"));
             lines.add("  alarms          " + (info.alarms().isEmpty() ? "none" : String.join(", ", info.alarms())));
             lines.add("  pages           " + info.pageSize() + " bytes each, used up to "
                     + FileSize.of(info.usedBytes()));

@@ -35,6 +35,9 @@ final class KeyPrinter {
     /** How many keys of a lease to name. */
     private static final int LEASE_KEYS_SHOWN = 3;
 
+    /** How many leases to list, of those with keys and of the others. Some clients grant one for every write. */
+    private static final int MAX_LEASES_SHOWN = 20;
+
     private static final int[] WIDTHS = {12, 12, 8, 16, 8};
     private static final String LEASE = "%-16s  %9s  %9s  %s";
 
@@ -163,20 +166,48 @@ final class KeyPrinter {
         return table.folded() == null ? name : table.folded() + " smaller prefixes in " + name;
     }
 
-    /** Prints leases with their keys, one on each line. */
+    /** Prints the first leases with their keys, one on each line, and counts all of them. */
     ExitCode leases(KeySource source) throws AgentException, CommandFailure {
         if (!ctl.json()) {
             terminal.line(Colour.STRONG.of(LEASE.formatted("LEASE", "GRANTED", "REMAINING", "KEYS")));
         }
+        LeaseCounts counts = new LeaseCounts();
         print(source, line -> {
             LeaseView lease = line.lease();
-            if (lease != null) {
+            if (lease != null && counts.add(lease)) {
                 terminal.line(LEASE.formatted(
                                 lease.id(), time(lease.grantedSeconds()), time(lease.remainingSeconds()), keys(lease))
                         .stripTrailing());
             }
         });
+        if (!ctl.json()) {
+            terminal.line(counts.summary());
+        }
         return ExitCode.DONE;
+    }
+
+    private static final class LeaseCounts {
+        private long withKeys;
+        private long withoutKeys;
+        private long unknown;
+
+        /** Counts a lease, and returns whether to list it. */
+        boolean add(LeaseView lease) {
+            List<String> keys = lease.keys();
+            if (keys == null) {
+                return ++unknown <= MAX_LEASES_SHOWN;
+            }
+            return (keys.isEmpty() ? ++withoutKeys : ++withKeys) <= MAX_LEASES_SHOWN;
+        }
+
+        String summary() {
+            long total = withKeys + withoutKeys + unknown;
+            boolean truncated = Math.max(unknown, Math.max(withKeys, withoutKeys)) > MAX_LEASES_SHOWN;
+            return total + (total == 1 ? " lease: " : " leases: ") + withKeys + " with keys, " + withoutKeys
+                    + " without a key"
+                    + (unknown == 0 ? "" : ", " + unknown + " unknown")
+                    + (truncated ? "; to list all of them, add: -o json" : "");
+        }
     }
 
     private static String time(@Nullable Long seconds) {

@@ -191,6 +191,10 @@ final class DataScenes {
                         "db get /gone/key --history -o json",
                         "db get /registry/health -o json",
                         "db leases",
+                        "db leases --file DIR/leases",
+                        "db meta --file DIR/leases",
+                        "db tables --file DIR/sqlite",
+                        "db check --file DIR/sqlite",
                         "db members",
                         "db members -o json",
                         "db meta",
@@ -284,6 +288,12 @@ final class DataScenes {
         int root = (int) ByteBuffer.wrap(small).order(ByteOrder.LITTLE_ENDIAN).getLong(ROOT_IN_META);
         Files.write(directory.resolve("lost"), withUnknownPage(small, root));
         Files.writeString(directory.resolve("text"), "not a database");
+        Files.writeString(directory.resolve("sqlite"), "SQLite format 3\0 and so on");
+        StoreWriter leases = new StoreWriter().put("/leased", new byte[1], 300);
+        for (int id = 1; id <= 300; id++) {
+            leases.lease(id, 60);
+        }
+        Files.write(directory.resolve("leases"), leases.write());
         Files.writeString(directory.resolve("empty"), "");
         Files.writeString(directory.resolve("compressed"), "PK\u0003\u0004 and so on");
         byte[] snapshot = SnapshotTest.of(Files.readAllBytes(directory.resolve("db")));

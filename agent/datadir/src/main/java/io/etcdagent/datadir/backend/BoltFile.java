@@ -9,6 +9,7 @@ import java.io.Closeable;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.channels.FileChannel;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.BitSet;
@@ -79,6 +80,9 @@ public final class BoltFile implements Closeable {
          */
         void entry(ByteString key, ByteString value) throws IOException;
     }
+
+    private static final String SQLITE_HEADER =
+            HexFormat.of().formatHex("SQLite format 3\0".getBytes(StandardCharsets.US_ASCII));
 
     private final Path path;
     private final FileChannel channel;
@@ -161,18 +165,21 @@ public final class BoltFile implements Closeable {
      * Visits the entries of a bucket in the order of their keys. Damaged parts are reported and skipped. A missing
      * bucket counts as empty, because each version of etcd has other buckets.
      *
+     * @return the size of the bucket's pages in bytes; 0 for a bucket so small that it has none of its own
      * @throws CorruptionException if the damage makes the bucket unreachable
      */
-    public void walk(String bucket, EntryVisitor visitor, Consumer<Corruption> corruptions)
+    public long walk(String bucket, EntryVisitor visitor, Consumer<Corruption> corruptions)
             throws IOException, CorruptionException {
         Optional<Page> root = bucket(bucket, corruptions);
+        Walk walk = new Walk(corruptions);
         if (root.isPresent()) {
-            new Walk(corruptions).below(root.get(), "bucket " + bucket, 0, null, null, (page, index) -> {
+            walk.below(root.get(), "bucket " + bucket, 0, null, null, (page, index) -> {
                 if (!page.isBucket(index)) {
                     page.visit(index, visitor);
                 }
             });
         }
+        return (long) walk.used.cardinality() * pageSize;
     }
 
     /** The last key of a bucket; empty if there is none, or no such bucket. */
@@ -286,7 +293,7 @@ public final class BoltFile implements Closeable {
     }
 
     /**
-     * Refuses empty and compressed files. Operators mistake them for a backend file, and the message says what they
+     * Refuses empty, compressed and SQLite files. Operators mistake them for a backend file, and the message says what they
      * are.
      */
     private void refuseOtherKinds() throws IOException, CorruptionException {
@@ -295,6 +302,10 @@ public final class BoltFile implements Closeable {
         }
         String begin = HexFormat.of()
                 .formatHex(read(0, (int) Math.min(Page.HEADER, channel.size())).toByteArray());
+        if (begin.equals(SQLITE_HEADER)) {
+            throw new IOException(path + " is a SQLite database, not a backend file of etcd. k3s uses one instead of"
+                    + " etcd, unless it runs with --cluster-init. To read it: sqlite3 " + path + " .tables");
+        }
         for (Map.Entry<String, String> kind : COMPRESSED.entrySet()) {
             if (begin.startsWith(kind.getKey())) {
                 throw corrupt(

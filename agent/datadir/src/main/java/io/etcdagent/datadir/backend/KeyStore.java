@@ -95,6 +95,7 @@ public final class KeyStore {
      * @param compactionFinished false while a compaction is still deleting
      * @param storageVersion etcd writes it from 3.6 on
      * @param clusterVersion the version on which the members agreed
+     * @param leaseBytes the size of the pages that hold the leases
      */
     @Json
     public record Info(
@@ -113,6 +114,8 @@ public final class KeyStore {
             boolean authentication,
             long users,
             long roles,
+            long leases,
+            long leaseBytes,
             List<String> alarms) {}
 
     /** The version on which the members agreed; empty until they have. */
@@ -126,6 +129,8 @@ public final class KeyStore {
 
         List<String> alarms = new ArrayList<>();
         walk("alarm", (key, value) -> alarms.add(alarm(key)));
+        long[] leases = {0};
+        long leaseBytes = file.walk("lease", (key, value) -> leases[0]++, corruptions);
         Compaction compaction = compaction();
         return new Info(
                 file.path().toString(),
@@ -143,6 +148,8 @@ public final class KeyStore {
                 ByteString.copyFrom(new byte[] {1}).equals(values("auth").get("authEnabled")),
                 values("authUsers").size(),
                 values("authRoles").size(),
+                leases[0],
+                leaseBytes,
                 alarms);
     }
 
