@@ -158,6 +158,7 @@ record Evidence(
                 .replace("{data}", data)
                 .replace("{etcdctl}", NextSteps.etcdctl(this))
                 .replace("{status}", node.manualCommands().status())
+                .replace("{stop}", node.manualCommands().stop())
                 .replace("{log}", node.manualCommands().log())
                 .replace("{settings}", node.manualCommands().settings());
     }

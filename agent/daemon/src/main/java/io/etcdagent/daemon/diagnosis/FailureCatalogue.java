@@ -275,6 +275,12 @@ final class FailureCatalogue {
                     .next("Compare the host's addresses (ip -br address) with etcd's URLs ({settings})")
                     .thenStart()
                     .avoid(DATA_IS_GOOD, DOES_NOT_HELP),
+            failure("certificate-and-key-exchanged", FATAL)
+                    .logs("PEM inputs may have been switched")
+                    .means("The certificate and key files of {member} are swapped.")
+                    .next("Swap --cert-file and --key-file: {settings}")
+                    .thenStart()
+                    .avoid(KEEP_TLS, DOES_NOT_HELP),
             failure("no-certificate-for-https", FATAL)
                     .kind(EXIT)
                     .provenBy(ExitEvidence::exitedBeforeOpeningData, ExitEvidence::httpsWithoutCertificate)
@@ -296,7 +302,7 @@ final class FailureCatalogue {
                     .logs("open [^\"]*\\.(?:pem|crt|cert|key|cer)\\b[^\"]*: (?:no such file or directory|permission"
                             + " denied)")
                     .logs("tls: private key does not match public key")
-                    .logs("tls: failed to find .*PEM")
+                    .logs("tls: failed to find any PEM data")
                     .logs("could not get certs")
                     .means("A certificate or key file of etcd is missing, unreadable or does not match.")
                     .next("See which files etcd is configured to use ({settings}); make them readable for its user.")
@@ -407,8 +413,8 @@ final class FailureCatalogue {
                     .because("A member that was removed and added again has a new ID; with its old data, or with"
                             + " another member's, etcd starts with the wrong ID.")
                     .next("Compare the ids: etcd-agentctl members; {log}")
-                    .next("If the data is not this node's: restore its own, or replace the member: systemctl stop"
-                            + " {unit}; etcd-agentctl recover --override data-unusable --reason 'wrong data'")
+                    .next(
+                            "If the data is not this node's: restore its own, or replace the member: {stop}; etcd-agentctl recover --override data-unusable --reason 'wrong data'")
                     .avoid("Do not run two members on copies of the same data.", HUMAN),
             failure("member-not-started", IMPAIRING)
                     .logs("re-configuration failed due to not enough started members")
@@ -486,7 +492,7 @@ final class FailureCatalogue {
                     .exactlyIf(alarm("CORRUPT"))
                     .means("Members have different data; etcd rejects writes until somebody decides which is right.")
                     .next("Compare the members: {etcdctl} endpoint hashkv")
-                    .next("If one differs from a majority, on its host: systemctl stop {unit}")
+                    .next("If one differs from a majority, on its host: {stop}")
                     .next("When all running members agree: {etcdctl} alarm disarm")
                     .next("Then, on its host: etcd-agentctl recover --override data-unusable --reason 'hash mismatch'")
                     .next("If no majority agrees, stop all but the member that you trust, and on its host:"

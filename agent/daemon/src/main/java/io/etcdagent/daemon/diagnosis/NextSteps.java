@@ -63,7 +63,7 @@ final class NextSteps {
             steps.add(
                     isNeededForQuorum(evidence, list)
                             ? "Leave etcd running: the quorum depends on it."
-                            : "Stop etcd: systemctl stop {unit}");
+                            : "Stop etcd: {stop}");
         }
         long healthy = others.stream()
                 .filter(member -> !member.learner() && cluster.illness(member).isEmpty())
@@ -162,7 +162,7 @@ final class NextSteps {
                     + ": etcd-agentctl diagnose");
         }
         return evidence.check().unit().filter(unit -> unit.mainPid() != 0).isPresent()
-                ? List.of("To see which cluster its data belongs to: systemctl stop {unit}; etcd-agentctl diagnose")
+                ? List.of("To see which cluster its data belongs to: {stop}; etcd-agentctl diagnose")
                 : List.of("See which cluster has a quorum. On the other members' hosts: etcd-agentctl health");
     }
 

@@ -9,6 +9,7 @@ import static io.etcdagent.daemon.gates.OtherMembers.labels;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.HealthObservation;
 import io.etcdagent.daemon.cluster.OtherClusters;
+import io.etcdagent.daemon.cluster.Liveness;
 import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.etcd.MemberStatus;
@@ -29,18 +30,19 @@ import java.util.function.Function;
 /** What must hold before this node's dead member may be removed and replaced. */
 public final class RecoverGates {
 
+    private static final String SEE_STEPS = "For the commands that resolve this, in order: etcd-agentctl diagnose";
+
     /** In the order in which operators read them. */
     public static final List<Gate<Situation>> GATES = List.of(
             hard("unit-known", now -> StopGates.unitKnown(now.seen(), now.manualCommands())),
             hard("cluster-reachable", now -> clusterReachable(now.cluster())),
             hard("member-identified", now -> memberIdentified(now.configured(), now.cluster())),
-            hard("member-dead", now -> now.others(others -> memberDead(others, now.seen()))),
-            hard("others-healthy", now -> now.others(RecoverGates::othersHealthy)),
+            hard("member-dead", now -> now.others(others -> memberDead(others, now.seen(), now.manualCommands()))),
             hard("quorum-without-me", now -> now.others(RecoverGates::quorumWithoutMe)),
-            soft("no-alarm", now -> StopGates.noAlarm(now.cluster(), Set.of())),
+            soft("no-alarm", now -> withRemedy(StopGates.noAlarm(now.cluster(), Set.of()), SEE_STEPS)),
             hard("no-learner-joining", now -> now.others(RecoverGates::noLearnerJoining)),
             hard("one-leader", now -> now.others(RecoverGates::oneLeader)),
-            hard("no-other-disruption", now -> StopGates.noOtherDisruption(now.record())),
+            hard("no-other-disruption", now -> noOtherDisruption(now.record())),
             hard("lock-held", now -> StopGates.lockHeld(now.lock())),
             hard("join-settings", now -> joinSettings(now.joinObstacle())),
             hard("data-directory", now -> dataDirectory(now.data())),
@@ -48,8 +50,7 @@ public final class RecoverGates {
             soft("data-unusable", now -> dataUnusable(now.cause())));
 
     private static final String BRING_BACK_OTHERS =
-            "Bring the other members back first, with their own data: etcd-agentctl health; on each that is down:"
-                    + " etcd-agentctl diagnose";
+            "Repair the other members first. On each of their hosts: etcd-agentctl diagnose";
 
     private RecoverGates() {}
 
@@ -121,6 +122,9 @@ public final class RecoverGates {
         /** Something else is wrong, and a new member would have the same problem. */
         record NotRepairedByRecovery(String id, String words, String remedy) implements FailureCause {}
 
+        /** A new member may repair it, but the operator has to decide. */
+        record OperatorDecision(String id, String message, String remedy) implements FailureCause {}
+
         /** The diagnosis found no known cause. */
         record Unknown(String words) implements FailureCause {}
     }
@@ -135,13 +139,34 @@ public final class RecoverGates {
 
     /** The member list can be trusted. This node's member need not be alive or on the list. */
     private static Finding clusterReachable(ClusterView cluster) {
-        return StopGates.untrustedList(
-                        cluster,
-                        "Without a quorum no member can be removed or added. " + BRING_BACK_OTHERS
-                                + ". If most members are lost for good, only rebuilding the whole cluster is left."
-                                + " That is for you to decide: etcd-agentctl rebuild --dry-run")
+        if (cluster.members().isPresent()
+                && cluster.listStale()
+                && cluster.foreign().isEmpty()) {
+            // The members may have a quorum, and only reject this agent.
+            return closed(
+                    "No voter confirms a quorum; the last one did "
+                            + cluster.listAge().toSeconds() + " s ago.",
+                    "Without a quorum no member can be removed or added. To see whether to wait or to rebuild:"
+                            + " etcd-agentctl diagnose");
+        }
+        return StopGates.untrustedList(cluster, SEE_STEPS)
+                .map(untrusted -> withRemedy(untrusted, SEE_STEPS))
                 .orElseGet(() -> open("Cluster "
                         + cluster.members().orElseThrow().clusterId().hex() + " has a quorum without this member."));
+    }
+
+    /** Replaces the remedy of a stop gate, which assumes that this node's member is alive. */
+    private static Finding withRemedy(Finding finding, String remedy) {
+        return finding.remedy() == null ? finding : closed(finding.evidence(), remedy);
+    }
+
+    private static Finding noOtherDisruption(RecordState record) {
+        Finding finding = StopGates.noOtherDisruption(record);
+        return record instanceof RecordState.Other
+                ? withRemedy(
+                        finding,
+                        "Bring that member back first. On its host: etcd-agentctl diagnose. If that host is gone: etcd-agentctl unlock")
+                : finding;
     }
 
     /** It is clear which entry of the member list is this node's, or that the entry was removed. */
@@ -180,43 +205,44 @@ public final class RecoverGates {
     /**
      * Nothing answers at this member's endpoint, and its unit is not simply running. A live member is never replaced.
      */
-    private static Finding memberDead(OtherMembers others, HealthObservation seen) {
+    private static Finding memberDead(OtherMembers others, HealthObservation seen, ManualCommands commands) {
         String label = others.own().map(Member::label).orElse("this node's member");
+        String stopFirst =
+                "A running member is not replaced; see: etcd-agentctl diagnose. To replace it anyway, stop it first: "
+                        + commands.stop();
         Optional<MemberStatus> answer = others.own().flatMap(others::status);
         if (answer.isPresent()) {
             return closed(
                     label + " is alive: it answers, and has applied "
                             + answer.get().raftAppliedIndex() + " entries of the raft log.",
-                    "A live member needs no recovery; see: etcd-agentctl diagnose. To replace it anyway, stop it"
-                            + " first: etcd-agentctl stop; then: etcd-agentctl recover, with --override data-unusable"
-                            + " --reason TEXT if no diagnosis says that its data is lost");
+                    stopFirst);
         }
         if (seen.unit().isEmpty()) {
             return closed(StopGates.unitUnread(seen), "Clear the gate unit-known first");
         }
         UnitState unit = seen.unit().get();
         boolean starting = unit.activeState() == UnitState.ActiveState.ACTIVATING && !unit.endedByItself();
-        return (unit.active() || starting) && unit.restarts() == 0
+        boolean running = unit.active() || starting;
+        Optional<Liveness> liveness = others.own().map(seen.cluster()::liveness);
+        if (liveness.equals(Optional.of(Liveness.ALIVE))) {
+            return closed(
+                    label + " does not serve this agent, but a process listens at its address.",
+                    running ? stopFirst : "Its unit is down, so find that process and stop it: ss -ltnp");
+        }
+        boolean keepsExiting = unit.restarts() > 0 && !liveness.equals(Optional.of(Liveness.UNKNOWN));
+        return running && !keepsExiting
                 ? closed(
                         label + " does not answer, but its etcd is running or starting (" + unit.words()
-                                + "), and has not exited since it was started.",
-                        "See what it waits for: etcd-agentctl diagnose. It may only need time, or its peers")
+                                + "). It may only need time, or its peers.",
+                        stopFirst)
                 : open(label + " is dead: it does not answer, and its unit is " + unit.words() + ".");
     }
 
-    /** This member is the only dead one: every other voter is healthy. */
-    private static Finding othersHealthy(OtherMembers others) {
-        List<String> unhealthy = others.unhealthyVoters();
-        return unhealthy.isEmpty()
-                ? open("Healthy: " + labels(others.voters()) + ".")
-                : closed(
-                        "Other members are not healthy either: " + String.join("; ", unhealthy)
-                                + ". Removing one now could lose the quorum for good.",
-                        "Bring those members back with their own data first; on each of their hosts: etcd-agentctl"
-                                + " diagnose");
-    }
-
-    /** The others are a quorum, which is needed for a removal. One voter alone is a quorum if this node has no vote. */
+    /**
+     * The healthy other voters are a quorum. They then remain one at every step, however many others are down: the
+     * removal does not raise the quorum, a learner does not count, and the promotion adds a healthy voter. One voter
+     * alone is a quorum if this node has no vote.
+     */
     private static Finding quorumWithoutMe(OtherMembers others) {
         List<Member> voters = others.voters();
         if (others.haveQuorum()) {
@@ -240,14 +266,18 @@ public final class RecoverGates {
                         "This is for you to decide. Start this member with its own data, if a good copy exists; or,"
                                 + " on the host of the other one: etcd-agentctl rebuild. A cluster of three can spare"
                                 + " one member")
-                : closed(others.quorumCount() + ".", BRING_BACK_OTHERS);
+                : closed(
+                        others.quorumCount() + ": " + String.join("; ", others.unhealthyVoters()) + ".",
+                        BRING_BACK_OTHERS);
     }
 
     /** No other member is joining: etcd allows one learner at a time, and this node's new member will be one. */
     private static Finding noLearnerJoining(OtherMembers others) {
-        return StopGates.nobodyJoining(others.all().stream()
-                .filter(member -> member.learner() || !member.started())
-                .toList());
+        return withRemedy(
+                StopGates.nobodyJoining(others.all().stream()
+                        .filter(member -> member.learner() || !member.started())
+                        .toList()),
+                SEE_STEPS);
     }
 
     /** The others agree on a leader among themselves, so no election is under way. */
@@ -304,6 +334,9 @@ public final class RecoverGates {
     private static Finding dataUnusable(FailureCause cause) {
         if (cause instanceof FailureCause.RepairedByRecovery repaired) {
             return open("Diagnosis " + repaired.id() + ": " + repaired.words());
+        }
+        if (cause instanceof FailureCause.OperatorDecision undecided) {
+            return closed("Diagnosis " + undecided.id() + ": " + undecided.message(), undecided.remedy());
         }
         if (cause instanceof FailureCause.NotRepairedByRecovery other) {
             return closed(

@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.operation;
 
+import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.coordination.CoordinationException;
 import io.etcdagent.daemon.coordination.DisruptionRecord;
 import io.etcdagent.daemon.coordination.DisruptionRecord.Disruption;
@@ -302,12 +303,13 @@ final class CrashRecovery {
         }
         deps.repairs().clusters().follow();
         // The quorum may be lost for good. Then only a rebuild helps, and it must be accepted.
-        return deps.cluster().listStale()
+        ClusterView cluster = deps.cluster();
+        return cluster.listStale()
                 ? Optional.of(new PendingWork.NotBack("recovery " + replacement.operation()
                         + " waits for a quorum; if that is lost for good, see: etcd-agentctl rebuild --dry-run; for its"
                         + " --backup there is a snapshot from before the recovery: "
                         + deps.repairs().data().snapshot(replacement.operation())))
-                : Optional.empty();
+                : RecoverOperation.suspension(replacement, deps, cluster);
     }
 
     /** The new data may be damaged, so that etcd never serves it. Then only another rebuild helps. */

@@ -21,7 +21,6 @@ import io.etcdagent.daemon.gates.StopGates.RecordState;
 import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.protocol.DiagnosisReport;
 import io.etcdagent.protocol.DiagnosisReport.FindingView;
-import io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
@@ -284,9 +283,11 @@ public record GateCheck(Dependencies deps) {
     }
 
     private static FailureCause causeBy(FindingView finding) {
-        return finding.recovery() == RecoveryAdvice.MENDS
-                ? new FailureCause.RepairedByRecovery(finding.id(), finding.diagnosis())
-                : new FailureCause.NotRepairedByRecovery(
-                        finding.id(), finding.diagnosis(), String.join("; ", finding.next()));
+        String steps = String.join("; ", finding.next());
+        return switch (finding.recovery()) {
+            case MENDS -> new FailureCause.RepairedByRecovery(finding.id(), finding.diagnosis());
+            case HUMAN -> new FailureCause.OperatorDecision(finding.id(), finding.diagnosis(), steps);
+            case DOES_NOT_HELP -> new FailureCause.NotRepairedByRecovery(finding.id(), finding.diagnosis(), steps);
+        };
     }
 }

@@ -23,6 +23,7 @@ import java.net.URI;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.time.Instant;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
@@ -113,7 +114,10 @@ final class MemberReplacement {
                 moveDataAside();
             }
             if (before(Phase.START)) {
-                addNewMember();
+                List<Member> down = addNewMember();
+                if (!down.isEmpty()) {
+                    return suspend(down);
+                }
             }
             if (before(Phase.VERIFY)) {
                 // Written again in any case, because the members may have changed.
@@ -122,7 +126,9 @@ final class MemberReplacement {
                 MemberStart member = MemberStart.of(run);
                 member.startUnlessRunning();
                 awaitCaughtUp(member);
-                promote();
+                if (!run.plan().staysLearner()) {
+                    promote();
+                }
             }
             return verify();
         } catch (Unfinished reason) {
@@ -229,7 +235,9 @@ final class MemberReplacement {
 
     // ---- add the new member ----
 
-    private void addNewMember() throws Unfinished, InterruptedException {
+    /** @return the voters without which etcd refuses to add a member; empty once this node was added */
+    private List<Member> addNewMember() throws Unfinished, InterruptedException {
+        List<Member> down = new ArrayList<>();
         onceWritten(Phase.ADD, "adding this node to the cluster");
         until("this node is on the member list", () -> {
             Situation now = situation();
@@ -240,13 +248,44 @@ final class MemberReplacement {
             } else {
                 List<URI> urls = now.configured().peerUrls();
                 boolean learner = now.learners();
-                added = etcd.ask(CALL_TIMEOUT, (member, deadline) -> member.addMember(urls, learner, deadline));
+                try {
+                    added = etcd.ask(CALL_TIMEOUT, (member, deadline) -> member.addMember(urls, learner, deadline));
+                } catch (EtcdException e) {
+                    down.addAll(situation().votersBlockingAdd(run.plan()));
+                    if (down.isEmpty()) {
+                        throw e;
+                    }
+                    return;
+                }
             }
             run.setPlan(run.plan().withAdded(added.id().hex()));
             run.becomes(added.id());
             onceWritten(
                     Phase.ADD, "this node was added as " + run.node().label() + (added.learner() ? ", a learner" : ""));
         });
+        return down;
+    }
+
+    /**
+     * Gives up the disruption record until the other voters are back or removed, because it would block their recovery.
+     * It protects nothing meanwhile: this node has no member, and the gates stop none while a voter is down.
+     */
+    private Result suspend(List<Member> down) throws Unfinished {
+        run.timerRenewal().disarm();
+        try {
+            run.removeRecord();
+        } catch (CoordinationException e) {
+            throw new Unfinished("the disruption record could not be removed: " + e.getMessage());
+        }
+        return Result.unfinished(describeSuspension(down), List.of());
+    }
+
+    static String describeSuspension(List<Member> down) {
+        String labels = down.stream().map(Member::label).collect(Collectors.joining(", "));
+        return "the dead member is removed, but etcd adds no new one while another voter is down: " + labels
+                + ". This agent finishes the recovery as soon as that is resolved. Next, on the host of " + labels
+                + ": etcd-agentctl diagnose. If such a host is permanently gone: etcdctl member remove "
+                + down.get(0).id().hex();
     }
 
     // ---- start the new member ----
@@ -307,11 +346,17 @@ final class MemberReplacement {
     private Result verify() throws Unfinished, InterruptedException {
         run.goOn(Phase.VERIFY, "waiting for the start gates");
         List<GateView> closed = MemberStart.of(run).awaitBack(patience());
-        return closed.isEmpty()
-                ? compareData()
-                : Result.unfinished(
-                        run.node().label() + " has joined, but is not healthy: " + Gate.summary(closed) + GOES_ON,
-                        closed);
+        if (!closed.isEmpty()) {
+            return Result.unfinished(
+                    run.node().label() + " has joined, but is not healthy: " + Gate.summary(closed) + GOES_ON, closed);
+        }
+        // A learner refuses to hash its keys.
+        return run.plan().staysLearner()
+                ? finish(
+                        OperationState.SUCCEEDED,
+                        " and is a learner, as that was; to make it a voter: etcdctl member promote "
+                                + run.node().member().hex())
+                : compareData();
     }
 
     // ---- compare the data ----

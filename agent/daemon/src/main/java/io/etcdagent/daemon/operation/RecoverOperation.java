@@ -25,6 +25,7 @@ import java.util.Comparator;
 import java.util.List;
 import java.util.Optional;
 import java.util.Set;
+import java.util.stream.Collectors;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -47,7 +48,7 @@ final class RecoverOperation extends Operation {
      * The gates that must be open before the member is removed, regardless of the lock and of why the member is dead.
      */
     private static final Set<String> NEEDED_FOR_REMOVAL =
-            Set.of("cluster-reachable", "others-healthy", "quorum-without-me", "no-learner-joining", "one-leader");
+            Set.of("cluster-reachable", "quorum-without-me", "no-learner-joining", "one-leader");
 
     private final SafeStop stop = new SafeStop(run);
     private final MemberReplacement replacement = new MemberReplacement(run);
@@ -252,6 +253,34 @@ final class RecoverOperation extends Operation {
     }
 
     /**
+     * What a suspended recovery waits for; empty if it is not suspended, or can continue. Until then it must not take
+     * the disruption record again, which the recovery of the other member needs.
+     */
+    static Optional<PendingWork> suspension(JournalEntry entry, Dependencies deps, ClusterView cluster) {
+        ReplacementPlan plan = entry.replacement();
+        if (entry.phase() != Phase.ADD || plan == null) {
+            return Optional.empty();
+        }
+        List<Member> down = deps.configured()
+                .get()
+                .map(configured -> new Situation(configured, cluster).votersBlockingAdd(plan))
+                .orElse(List.of());
+        try {
+            boolean suspended = !down.isEmpty()
+                    && deps.record()
+                            .read()
+                            .filter(record -> record.disruption().operation().equals(entry.operation()))
+                            .isEmpty();
+            return suspended
+                    ? Optional.of(new PendingWork.NotBack(
+                            "recovery " + entry.operation() + ": " + MemberReplacement.describeSuspension(down)))
+                    : Optional.empty();
+        } catch (CoordinationException e) {
+            return Optional.of(new PendingWork.NotBack("recovery " + entry.operation() + " waits: " + e.getMessage()));
+        }
+    }
+
+    /**
      * Removes what a recovery or a rebuild had set up before it ended without changing anything. Does not wait for the
      * member, which is as dead as before.
      *
@@ -327,6 +356,19 @@ final class RecoverOperation extends Operation {
                                 + (situation.learners()
                                         ? "learner"
                                         : "voter, because this version of etcd has no learners")));
+        List<Member> down = situation.votersBlockingAdd(plan);
+        if (!down.isEmpty()) {
+            events.say(
+                    "etcd before 3.5.30 and 3.6.11 adds no member while a voter is down; the recovery would then wait for "
+                            + down.stream().map(Member::label).collect(Collectors.joining(", ")));
+        }
         events.enter(Phase.START, "would start etcd without data, to join: " + situation.initialCluster());
+        if (situation.learners()) {
+            events.enter(
+                    Phase.PROMOTE,
+                    plan.staysLearner()
+                            ? "would leave it a learner, as the dead member was"
+                            : "would promote it to a voter");
+        }
     }
 }

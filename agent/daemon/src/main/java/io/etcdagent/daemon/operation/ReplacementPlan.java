@@ -21,13 +21,14 @@ import org.jspecify.annotations.Nullable;
  *
  * @param removedId the member to remove, in hexadecimal; null if it was removed already
  * @param addedId the new member, in hexadecimal; null until it was added
+ * @param staysLearner whether the dead member was a learner, so that the new one is not promoted
  */
 @Json
 public record ReplacementPlan(
-        @Nullable String removedId, @Nullable String addedId) {
+        @Nullable String removedId, @Nullable String addedId, boolean staysLearner) {
 
     ReplacementPlan withAdded(@Nullable String id) {
-        return new ReplacementPlan(removedId, id);
+        return new ReplacementPlan(removedId, id, staysLearner);
     }
 
     Optional<MemberId> removed() {
@@ -57,8 +58,9 @@ public record ReplacementPlan(
             Optional<Member> entry = entry();
             String id = entry.map(Member::id).map(MemberId::hex).orElse(null);
             return entry.filter(this::usable).isPresent()
-                    ? new ReplacementPlan(null, id)
-                    : new ReplacementPlan(id, null);
+                    ? new ReplacementPlan(null, id, false)
+                    : new ReplacementPlan(
+                            id, null, entry.filter(Member::learner).isPresent());
         }
 
         private boolean usable(Member left) {
@@ -84,6 +86,20 @@ public record ReplacementPlan(
         /** The entry with which this node joins, if it exists already. */
         Optional<Member> newMember(ReplacementPlan plan) {
             return entry().filter(member -> !plan.removed().equals(Optional.of(member.id())));
+        }
+
+        /**
+         * The voters that are down while this node has yet to be added. Before 3.5.30 and 3.6.11, etcd adds no member
+         * then (mayAddMember in server/etcdserver/server.go).
+         */
+        List<Member> votersBlockingAdd(ReplacementPlan plan) {
+            if (cluster.members().isEmpty() || newMember(plan).isPresent()) {
+                return List.of();
+            }
+            return cluster.members().get().voters().stream()
+                    .filter(voter -> !plan.removed().equals(Optional.of(voter.id())))
+                    .filter(voter -> cluster.silence(voter).isPresent())
+                    .toList();
         }
 
         /** The member to remove, while it is still on the member list. */

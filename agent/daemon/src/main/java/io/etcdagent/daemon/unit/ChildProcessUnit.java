@@ -104,7 +104,8 @@ public final class ChildProcessUnit implements EtcdUnit {
                 "etcd-agentctl status",
                 "tail -n 50 " + logFile,
                 "etcd-agent --check-config",
-                "restart this agent, which starts it");
+                "restart this agent, which starts it",
+                "etcd-agentctl stop");
     }
 
     /** {@inheritDoc} Uses the states that systemd has for a service. */

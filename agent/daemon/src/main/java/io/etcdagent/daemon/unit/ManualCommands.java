@@ -7,8 +7,9 @@ package io.etcdagent.daemon.unit;
  * @param log the command that shows etcd's last log lines
  * @param settings the command that shows how etcd is started
  * @param start how to start etcd, as the end of a sentence
+ * @param stop the command that stops etcd, whatever state the cluster is in
  */
-public record ManualCommands(String status, String log, String settings, String start) {
+public record ManualCommands(String status, String log, String settings, String start, String stop) {
 
     /** For a service of systemd. */
     public static ManualCommands systemd(String unit) {
@@ -16,6 +17,7 @@ public record ManualCommands(String status, String log, String settings, String 
                 "systemctl status " + unit,
                 "journalctl -u " + unit + " -n 50",
                 "systemctl cat " + unit,
-                "start it by hand: systemctl start " + unit);
+                "start it by hand: systemctl start " + unit,
+                "systemctl stop " + unit);
     }
 }

@@ -17,9 +17,11 @@ import java.nio.file.StandardOpenOption;
 import java.nio.file.attribute.PosixFilePermission;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
 import java.util.Set;
+import java.util.TreeMap;
 
 /** Data that is lost, outdated, damaged or unreadable. */
 final class DiskProvocations {
@@ -154,15 +156,21 @@ final class DiskProvocations {
     private static void shortenRevision(BreakableCluster cluster) throws IOException {
         BrokenMember member = withFreshWrites(cluster);
         ByteBuffer file = ByteBuffer.wrap(Files.readAllBytes(member.backend())).order(ByteOrder.LITTLE_ENDIAN);
+        // The elements of the last keys in all leaves, by key. An element is: flags, offset, key size, value size.
+        TreeMap<String, List<Integer>> lastElements = new TreeMap<>();
         for (int page = 2 * PAGE; page < file.limit(); page += PAGE) {
             boolean leaf = file.getShort(page + 8) == 2;
-            int sizeOfFirstKey = page + 24;
-            if (leaf && file.getInt(sizeOfFirstKey) == 17) {
-                file.putInt(page + 20, file.getInt(page + 20) + 12);
-                file.putInt(sizeOfFirstKey, 5);
-                // Keeps the keys in order.
-                file.put(page + 16 + file.getInt(page + 20), new byte[5]);
+            int element = page + 16 * file.getShort(page + 10);
+            if (leaf && file.getInt(element + 8) == 17 && file.get(element + file.getInt(element + 4)) == 0) {
+                String key =
+                        new String(file.array(), element + file.getInt(element + 4), 17, StandardCharsets.ISO_8859_1);
+                lastElements.computeIfAbsent(key, any -> new ArrayList<>()).add(element);
             }
+        }
+        for (int element : lastElements.lastEntry().getValue()) {
+            int offset = file.getInt(element + 4) + 12;
+            file.putInt(element + 4, offset).putInt(element + 8, 5);
+            file.put(element + offset, "alarm".getBytes(StandardCharsets.US_ASCII));
         }
         Files.write(member.backend(), file.array());
         member.start();

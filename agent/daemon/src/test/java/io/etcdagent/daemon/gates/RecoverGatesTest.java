@@ -5,6 +5,7 @@ import static io.etcdagent.daemon.testing.SampleCluster.id;
 import static io.etcdagent.daemon.testing.SampleCluster.peerUrl;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
+import io.etcdagent.daemon.cluster.Liveness;
 import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.gates.RecoverGates.DataState;
@@ -25,11 +26,10 @@ import org.junit.jupiter.api.Test;
 class RecoverGatesTest extends GateTable {
 
     /** The gates that judge the other members. All of them are closed while the other members are not known. */
-    private static final String OF_OTHERS =
-            "member-dead others-healthy quorum-without-me no-learner-joining one-leader";
+    private static final String OF_OTHERS = "member-dead quorum-without-me no-learner-joining one-leader";
 
     private static final String UNCLEAR = "member-identified " + OF_OTHERS;
-    private static final String SICK = "others-healthy quorum-without-me";
+    private static final String SICK = "quorum-without-me";
     private static final ClusterId FOREIGN = new ClusterId(0xbad);
     private static final long GIB = 1L << 30;
     private static final Duration LONG = Duration.ofSeconds(10);
@@ -39,7 +39,7 @@ class RecoverGatesTest extends GateTable {
             new FailureCause.NotRepairedByRecovery("no-space", "The disk is full.", "df -h");
 
     RecoverGatesTest() {
-        super("unit-known cluster-reachable member-identified member-dead others-healthy quorum-without-me"
+        super("unit-known cluster-reachable member-identified member-dead quorum-without-me"
                 + " no-alarm no-learner-joining one-leader no-other-disruption lock-held join-settings"
                 + " data-directory disk-space data-unusable");
     }
@@ -109,6 +109,16 @@ class RecoverGatesTest extends GateTable {
                 open(SampleCluster.lost(5), "one of five is lost"),
                 open(lost().unit(down), "its unit is down"),
                 open(lost().unit(unit(ActiveState.ACTIVE, 3)), "its unit is started again and again"),
+                closed(
+                        lost().silent(1, Liveness.ALIVE).unit(unit(ActiveState.ACTIVE, 3)),
+                        "it was restarted once, and rejects the agent",
+                        "member-dead"),
+                closed(
+                        lost().silent(1, Liveness.UNKNOWN).unit(unit(ActiveState.ACTIVE, 3)),
+                        "it was restarted once, and cannot be reached",
+                        "member-dead"),
+                closed(lost().silent(1, Liveness.ALIVE).unit(down), "it listens, outside its unit", "member-dead"),
+                open(lost().silent(1, Liveness.UNKNOWN).unit(down), "its unit is down, and a firewall drops packets"),
                 closed(lost().alive(1), "it answers", "member-dead"),
                 closed(lost().alive(1).unit(down), "it answers, although its unit is down", "member-dead"),
                 closed(lost().unit(running), "it does not answer, and its etcd just runs", "member-dead"),
@@ -131,13 +141,18 @@ class RecoverGatesTest extends GateTable {
         SampleCluster votedForByNobody = SampleCluster.lost(2).learner(3);
         return Stream.of(
                 closed(lost().silent(3), "a second of three is dead", SICK),
-                closed(SampleCluster.lost(5).silent(3), "a second of five: one more is too many", "others-healthy"),
+                open(SampleCluster.lost(5).silent(3), "a second of five is dead"),
+                open(SampleCluster.lost(5).removed(3), "the second of five has been removed"),
+                open(SampleCluster.lost(7).silent(3).silent(4, Liveness.UNKNOWN), "three of seven are down"),
+                closed(SampleCluster.lost(5).silent(3).silent(4), "three of five are dead", SICK),
+                closed(SampleCluster.lost(4).silent(3), "two of four are dead", SICK),
+                closed(SampleCluster.lost(5).silent(3).rolledBack(4), "of five, a third went back in time", SICK),
                 closed(
                         lost().silent(2).silent(3).listAge(Duration.ofMinutes(5)),
                         "nobody answers",
                         "cluster-reachable one-leader " + SICK),
                 closed(lost().rolledBack(3), "another member went back in time, too", SICK),
-                closed(SampleCluster.lost(5).rolledBack(3), "one of four others went back in time", "others-healthy"),
+                open(SampleCluster.lost(5).rolledBack(3), "one of four others went back in time"),
                 open(lost().rolledBack(1), "it is known of the dead one that it went back in time"),
                 closed(lost().lostWrites("Writes are lost."), "the cluster has lost writes", SICK),
                 closed(lost().inCluster(3, FOREIGN), "another member runs in another cluster", SICK),
@@ -227,7 +242,7 @@ class RecoverGatesTest extends GateTable {
                 lost().alive(1),
                 "member-dead",
                 m1 + " is alive: it answers, and has applied " + SampleCluster.COMMITTED + " entries of the raft log.",
-                "etcd-agentctl stop; then: etcd-agentctl recover");
+                "systemctl stop etcd-main.service");
         assertSays(
                 lost().cause(FULL),
                 "data-unusable",
@@ -264,23 +279,18 @@ class RecoverGatesTest extends GateTable {
     @Test
     void ofTheOthersOperatorsReadWhoIsInTheWayAndWhatToDo() {
         String m3 = "m3 (8000000000000003)";
-        assertSays(
-                lost().silent(3),
-                "others-healthy",
-                "Other members are not healthy either: " + m3 + " does not answer: refused. Removing one now could"
-                        + " lose the quorum for good.",
-                "etcd-agentctl diagnose");
-        assertSays(lost().rolledBack(3), "others-healthy", m3 + " has older data than before (rolled-back)");
+        assertSays(lost().silent(3), "quorum-without-me", m3 + " does not answer: refused.", "etcd-agentctl diagnose");
+        assertSays(lost().rolledBack(3), "quorum-without-me", m3 + " has older data than before (rolled-back)");
         assertSays(
                 lost().listAge(Duration.ofMinutes(5)),
                 "cluster-reachable",
                 "300 s ago",
                 "no member can be removed or added",
-                "for you to decide");
+                "etcd-agentctl diagnose");
         assertSays(
                 SampleCluster.lost(5).silent(3).silent(4),
                 "quorum-without-me",
-                "2 healthy without this member (m2 (8000000000000002), m5 (8000000000000005)), 3 of 5 voters needed.");
+                "2 healthy without this member (m2 (8000000000000002), m5 (8000000000000005)), 3 of 5 voters needed");
         SampleCluster foreign = lost().servedBy(id(9), FOREIGN);
         assertSays(foreign, "cluster-reachable", "of cluster bad");
         assertSays(foreign, "cluster-reachable", SampleCluster.CLUSTER.hex());
@@ -288,8 +298,7 @@ class RecoverGatesTest extends GateTable {
                 lost().unstarted(4, true),
                 "no-learner-joining",
                 "Still joining, or added but never started: (unstarted) (8000000000000004).",
-                "etcdctl member promote 8000000000000004",
-                "etcdctl member remove 8000000000000004");
+                "etcd-agentctl diagnose");
     }
 
     @Test

@@ -115,7 +115,7 @@ final class ComparedDataTest {
         JournalEntry entry = JournalEntry.of(
                         "op-1", request, "nobody", NODE, Optional.of("this boot"), "2026-12-01T00:00:00Z")
                 .at(Phase.COMPARE)
-                .replacing(new ReplacementPlan(null, NODE.member().hex()));
+                .replacing(new ReplacementPlan(null, NODE.member().hex(), false));
         OperationEvents events = new OperationEvents(entry, NODE.memberName(), new Pulse(time::nanos), time);
         OperationRun run = new OperationRun(entry, request, Duration.ZERO, NODE, events, dependencies());
         accept = run::acknowledge;

@@ -449,7 +449,7 @@ class CrashRecoveryTest {
     void aRemovalIsNotResumedByACheckThatShowsNothing() throws Exception {
         beside.writeRecord(OperationKind.RECOVER, Phase.REMOVE);
         JournalEntry removal = left(OperationKind.RECOVER, Phase.REMOVE, "run-1", null)
-                .replacing(new ReplacementPlan(NODE.member().hex(), null));
+                .replacing(new ReplacementPlan(NODE.member().hex(), null, false));
         Dependencies blind =
                 beside.with(unit, () -> SampleCluster.of(3).noList().seen(), journal, time);
 
@@ -468,7 +468,7 @@ class CrashRecoveryTest {
         for (Phase phase : List.of(Phase.REMOVE, Phase.MOVE_ASIDE)) {
             beside.writeRecord(OperationKind.RECOVER, phase);
             JournalEntry begun = left(OperationKind.RECOVER, phase, "run-1", null)
-                    .replacing(new ReplacementPlan(SampleCluster.id(7).hex(), null));
+                    .replacing(new ReplacementPlan(SampleCluster.id(7).hex(), null, false));
             Dependencies dependencies = beside.with(
                     unit,
                     steps,
@@ -488,7 +488,7 @@ class CrashRecoveryTest {
     void anotherAttemptToStartANewMemberDoesNotPutOffTheRescueTimer() throws Exception {
         beside.writeRecord(OperationKind.RECOVER, Phase.CATCH_UP);
         JournalEntry joining = left(OperationKind.RECOVER, Phase.CATCH_UP, "run-1", null)
-                .replacing(new ReplacementPlan(null, NODE.member().hex()));
+                .replacing(new ReplacementPlan(null, NODE.member().hex(), false));
         unit.breakDown();
 
         Operation.Result result =

@@ -30,7 +30,7 @@ class JournalTest {
     void whatWasWrittenIsReadAfterARestartOfTheAgent() throws JournalException {
         assertEquals(Optional.empty(), journal("journal").read());
         JournalEntry recovery = left(OperationKind.RECOVER, Phase.MOVE_ASIDE, null, null)
-                .replacing(new ReplacementPlan("8000000000000001", null));
+                .replacing(new ReplacementPlan("8000000000000001", null, false));
         for (JournalEntry entry : List.of(STOP, recovery, recovery.after(Optional.of(STOP)))) {
             journal("journal").write(entry);
             assertEquals(Optional.of(entry), journal("journal").read());

@@ -25,7 +25,7 @@ class ReplacementPlanTest {
     @Test
     void theDeadMemberGoesAndANewOneIsAdded() {
         assertEquals(
-                new ReplacementPlan(Seen.id(1).hex(), null),
+                new ReplacementPlan(Seen.id(1).hex(), null, false),
                 others(Seen.silent(1)).plan());
     }
 
@@ -38,6 +38,13 @@ class ReplacementPlanTest {
         assertPlan(left, none, others(left(7, false)), "the vote of a voter that never joined is one less to lose");
         Situation old = situation(left(7, false), versioned(2, "3.3.27"), versioned(3, "3.3.27"));
         assertPlan(none, left, old, "no member can be a learner");
+    }
+
+    @Test
+    void onlyALearnerThatHadJoinedStaysALearner() {
+        assertTrue(others(Seen.learner(1, 5)).plan().staysLearner());
+        assertFalse(others(left(7, true)).plan().staysLearner());
+        assertFalse(others(Seen.silent(1)).plan().staysLearner());
     }
 
     private static void assertPlan(
@@ -91,10 +98,10 @@ class ReplacementPlanTest {
     @Test
     void onlyWhoWasAddedCanHaveBeenTakenOff() {
         Situation seen = others();
-        assertFalse(seen.newMemberWasRemoved(new ReplacementPlan(null, null)));
-        assertTrue(seen.newMemberWasRemoved(new ReplacementPlan(null, Seen.id(4).hex())));
+        assertFalse(seen.newMemberWasRemoved(new ReplacementPlan(null, null, false)));
+        assertTrue(seen.newMemberWasRemoved(new ReplacementPlan(null, Seen.id(4).hex(), false)));
         assertFalse(
-                seen.newMemberWasRemoved(new ReplacementPlan(null, Seen.id(3).hex())));
+                seen.newMemberWasRemoved(new ReplacementPlan(null, Seen.id(3).hex(), false)));
     }
 
     // ---- ETCD_INITIAL_CLUSTER ----

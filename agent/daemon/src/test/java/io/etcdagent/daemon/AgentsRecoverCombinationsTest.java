@@ -1,0 +1,126 @@
+package io.etcdagent.daemon;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertNull;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import io.etcdagent.protocol.DiagnosisReport.FindingView;
+import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.OperationRequest;
+import io.etcdagent.protocol.OperationState;
+import io.etcdagent.protocol.OperationView;
+import io.etcdagent.testkit.AgentsSetup;
+import io.etcdagent.testkit.Await;
+import io.etcdagent.testkit.Commands;
+import io.etcdagent.testkit.EtcdBinaries;
+import io.etcdagent.testkit.Etcdctl;
+import io.etcdagent.testkit.FileTree;
+import io.etcdagent.testkit.TestAgent;
+import io.etcdagent.testkit.TestAgents;
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.TimeUnit;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+
+/** A lost disk together with a second problem: following the diagnosis must end in a healthy cluster. */
+@Tag("long")
+@Timeout(value = 10, unit = TimeUnit.MINUTES)
+final class AgentsRecoverCombinationsTest {
+
+    private static final Duration TIMEOUT = Duration.ofSeconds(90);
+    private static final OperationRequest RECOVER =
+            OperationRequest.of(OperationKind.RECOVER).withSettleSeconds(0.2);
+
+    @Test
+    void twoOfFiveMembersLoseTheirDisks() throws Exception {
+        try (TestAgents agents = TestAgents.start(AgentsSetup.of(5))) {
+            TestAgent healthy = agents.leader();
+            Etcdctl etcdctl = new Etcdctl(healthy.endpoint());
+            etcdctl.run("put", "/kept", "value");
+            List<TestAgent> lost = agents.followers().subList(0, 2);
+            lost.forEach(AgentsRecoverCombinationsTest::loseDisk);
+
+            // Before 3.5.30 and 3.6.11, this ends after the removal, and continues once the other one is replaced.
+            recover(lost.get(0));
+            assertNull(healthy.client().lock().disruption());
+            lost.get(0).kill();
+            lost.get(0).start();
+            OperationView second = recover(lost.get(1));
+
+            assertEquals(OperationState.SUCCEEDED, second.state(), second.message());
+            awaitVoters(etcdctl, 5);
+            agents.awaitNothingHeld();
+            for (TestAgent agent : lost) {
+                assertEquals(List.of("/kept"), new Etcdctl(agent.endpoint()).keys("/kept"));
+            }
+        }
+    }
+
+    @Test
+    void aDiskIsLostWhileSpaceIsExhaustedAndALearnerNeverJoined() throws Exception {
+        int quota = 1 << 20;
+        try (TestAgents agents = TestAgents.start(
+                AgentsSetup.of(3).withEtcd(Map.of("ETCD_QUOTA_BACKEND_BYTES", String.valueOf(quota))))) {
+            TestAgent healthy = agents.leader();
+            TestAgent lost = agents.followers().get(0);
+            Etcdctl etcdctl = new Etcdctl(healthy.endpoint());
+            Await.until(
+                    "a learner is added",
+                    TIMEOUT,
+                    () -> etcdctl.run("member", "add", "x", "--learner", "--peer-urls=http://127.0.0.1:1")
+                            .contains("added"));
+            Await.until("the quota is exceeded", TIMEOUT, () -> {
+                try {
+                    etcdctl.run("put", "/large", "x".repeat(quota / 10));
+                    return false;
+                } catch (IllegalStateException e) {
+                    return etcdctl.run("alarm", "list").contains("NOSPACE");
+                }
+            });
+            loseDisk(lost);
+
+            FindingView cause = lost.client().diagnosis().findings().get(0);
+            for (String step : cause.next()) {
+                if (step.contains("ETCDCTL_")) {
+                    Commands.run(List.of(
+                            "sh",
+                            "-c",
+                            step.substring(step.indexOf("ETCDCTL_"))
+                                    .replace(" etcdctl ", " " + EtcdBinaries.etcdctl() + " ")));
+                } else if (step.endsWith("etcd-agentctl alarms clear")) {
+                    OperationView cleared = healthy.end(healthy.order(OperationKind.CLEAR_ALARM));
+                    assertEquals(OperationState.SUCCEEDED, cleared.state(), cleared.message());
+                } else if (step.endsWith("etcd-agentctl recover")) {
+                    OperationView recovered = recover(lost);
+                    assertEquals(OperationState.SUCCEEDED, recovered.state(), recovered.message());
+                }
+            }
+
+            awaitVoters(etcdctl, 3);
+            assertTrue(etcdctl.run("alarm", "list").isBlank());
+        }
+    }
+
+    private static void loseDisk(TestAgent agent) {
+        agent.endEtcd();
+        FileTree.delete(agent.dataDirectory().resolve("member"));
+    }
+
+    /** Retries until the request is accepted, because an agent may not have noticed a change yet. */
+    private static OperationView recover(TestAgent agent) throws Exception {
+        return agent.end(
+                Await.until(agent.name() + " accepts", TIMEOUT, () -> agent.order(RECOVER), id -> !id.isEmpty()));
+    }
+
+    private static void awaitVoters(Etcdctl etcdctl, int count) {
+        Await.until(
+                count + " voters have started",
+                TIMEOUT,
+                () -> etcdctl.run("member", "list").lines().toList(),
+                members -> members.size() == count
+                        && members.stream().allMatch(line -> line.contains(" started,") && line.endsWith("false")));
+    }
+}
