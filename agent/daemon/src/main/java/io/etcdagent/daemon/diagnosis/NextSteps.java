@@ -2,6 +2,7 @@ package io.etcdagent.daemon.diagnosis;
 
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
+import io.etcdagent.daemon.cluster.OtherClusters;
 import io.etcdagent.daemon.discovery.LocalMember;
 import io.etcdagent.daemon.discovery.SourcedValue;
 import io.etcdagent.daemon.etcd.Member;
@@ -57,6 +58,10 @@ final class NextSteps {
         if (others.stream().allMatch(Member::learner)) {
             return List.of("This is the only voter. To restore a backup, which loses every later write:"
                     + " etcd-agentctl rebuild --backup FILE");
+        }
+        Optional<String> join = joinOtherCluster(evidence);
+        if (join.isPresent()) {
+            return List.of(join.get());
         }
         List<String> steps = new ArrayList<>();
         if (evidence.check().unit().filter(unit -> unit.mainPid() != 0).isPresent()) {
@@ -126,6 +131,10 @@ final class NextSteps {
 
     /** When to wait and when to rebuild. Only the agent of each member knows the state of its data. */
     static List<String> restoreQuorum(Evidence evidence) {
+        Optional<String> join = joinOtherCluster(evidence);
+        if (join.isPresent()) {
+            return List.of(join.get());
+        }
         List<String> steps = new ArrayList<>();
         boolean othersSilent = evidence.members().stream()
                 .anyMatch(member -> !evidence.isLocal(member)
@@ -144,6 +153,13 @@ final class NextSteps {
         steps.add("Only if they cannot, on the host with the newest data: etcd-agentctl rebuild --dry-run");
         steps.add("If no member has usable data: etcd-agentctl rebuild --backup FILE --dry-run");
         return steps;
+    }
+
+    /** If this cluster has no quorum and another one is live, it has been rebuilt already. */
+    private static Optional<String> joinOtherCluster(Evidence evidence) {
+        return evidence.cluster().servingVoters().isEmpty()
+                ? OtherClusters.conflict(evidence.cluster()).map(OtherClusters.Conflict::remedy)
+                : Optional.empty();
     }
 
     /** For commands that need every member. */

@@ -8,8 +8,8 @@ import static io.etcdagent.daemon.gates.OtherMembers.labels;
 
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.HealthObservation;
-import io.etcdagent.daemon.cluster.OtherClusters;
 import io.etcdagent.daemon.cluster.Liveness;
+import io.etcdagent.daemon.cluster.OtherClusters;
 import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.etcd.MemberStatus;

@@ -114,6 +114,10 @@ final class MemberStart {
     }
 
     static StartGates.Expectation expectation(JournalEntry entry) {
+        ReplacementPlan plan = entry.replacement();
+        if (plan != null && plan.staysLearner()) {
+            return new StartGates.Expectation(Set.of(), 0, true);
+        }
         JournalEntry.Baseline baseline = entry.baselineOrNone();
         return entry.kind().makesNewMember()
                 ? StartGates.Expectation.NEW_VOTER

@@ -428,7 +428,6 @@ final class DiagnosisTest {
         DiagnosisReport undecided =
                 Diagnosis.of(stray.cluster(DiagnosisTest::loseQuorum).evidence());
         assertEquals("cluster-id-mismatch", cause(undecided).id());
-        assertFalse(steps(undecided).contains("recover"));
     }
 
     @Test
