@@ -296,14 +296,17 @@ note_writes() {
 
 has_lines() { [ "$(wc -l <"$2")" -ge "$1" ]; }
 
-# rebuild OPTION…
+# rebuild OPTION…: runs what the product prints. The hosts crashed under load, so it may ask to accept a loss.
 rebuild() {
-    local name
-    ends_with 0 ctl host1 rebuild --confirm test --settle 0 "$@" || return 1
+    local name retry join
+    if ! said=$(ctl host1 rebuild --confirm test --settle 0 "$@" 2>&1); then
+        retry=$(sed -n 's/^to proceed anyway: //p' <<<"$said")
+        [ -n "$retry" ] || fail "a refusal without a way forward: $said" || return 1
+        ends_with 0 on host1 sh -c "$retry" </dev/null || return 1
+    fi
     announced=$(sed -n 's/.* restoring .*: revision \([0-9]*\), from .*/\1/p' <<<"$said")
-    for name in "${cluster_hosts[@]:1}"; do
-        ends_with 0 ctl "$name" recover -y --settle 0 --override data-unusable --reason 'a new disk' || return 1
-    done
+    join=$(sed -n '$s/.*one at a time: //p' <<<"$said")
+    for name in "${cluster_hosts[@]:1}"; do ends_with 0 on "$name" sh -c "$join" </dev/null || return 1; done
 }
 
 # All writes that were acknowledged up to the revision that the rebuild announced are there, and no later ones.

@@ -287,7 +287,7 @@ paths:
               rebootLock: { value: { kind: reboot-lock, reason: unattended upgrades } }
               defragment: { value: { kind: defragment } }
               recover: { value: { kind: recover, reason: its disk was restored from an image } }
-              rebuild: { value: { kind: rebuild, cluster: etcd-cluster, backup: etcd-20261123T030000Z-r41.db } }
+              rebuild: { value: { kind: rebuild, cluster: cdf818194e3a8c32, backup: etcd-20261123T030000Z-r41.db } }
               clearAlarm: { value: { kind: clear-alarm, keepRevisions: 1000 } }
       responses:
         "202":
@@ -1204,7 +1204,7 @@ components:
           description: Names of soft gates to override; a reason is required.
           items: { type: string, examples: [no-alarm, no-learner-joining, caught-up, settled] }
         keepRevisions: { type: integer, format: int64, minimum: 0, description: "For clear-alarm: how many revisions before the newest to keep; 0 when absent." }
-        cluster: { type: string, maxLength: 500, description: "For rebuild, which is refused without it: the name of the cluster, ETCD_INITIAL_CLUSTER_TOKEN of its etcd." }
+        cluster: { type: string, maxLength: 500, description: "For rebuild, which is refused without it: the name of the cluster, as the gate confirmed of a dry run gives it. That is ETCD_INITIAL_CLUSTER_TOKEN, or the cluster ID if the token is the default." }
         backup: { type: string, maxLength: 500, description: "For rebuild: name or path of the backup to use on this node; absent for the member's own data." }
 
     BackupRequest:

@@ -350,9 +350,11 @@ final class OperationCommands {
                         + " are missing from that data or backup are lost. Run it on one node only, the one with the"
                         + " newest data. Then let the others join, one at a time, with the command that it prints;"
                         + " their old data is kept.",
-                "Refuses if the cluster has a quorum, or if a node that answers has newer data. Asks you to type the"
-                        + " name of the cluster.",
-                "You can override these gates: intact-data, newest-data, no-alarm, settled."
+                "Refuses while a quorum of voters is running, or if there may be newer data. Asks you to type the name"
+                        + " of the cluster. To take a healthy cluster back to a backup, stop etcd on the other hosts.",
+                "Bumps the revision, so that clients that watch etcd, such as Kubernetes, need no restart; says so if"
+                        + " the installed etcd is too old for that.",
+                "You can override these gates: members-lost, intact-data, wal-applied, newest-data, no-alarm, settled."
             },
             footer = {
                 "  etcd-agentctl rebuild --dry-run",
@@ -373,7 +375,8 @@ final class OperationCommands {
         @Option(
                 names = "--confirm",
                 paramLabel = "NAME",
-                description = "The name of the cluster (ETCD_INITIAL_CLUSTER_TOKEN), instead of typing it")
+                description =
+                        "The name of the cluster, instead of typing it: its ETCD_INITIAL_CLUSTER_TOKEN, or without one its ID")
         private @Nullable String name;
 
         @Mixin
@@ -401,7 +404,7 @@ final class OperationCommands {
             }
             Optional<String> typed = ctl.terminal()
                     .ask("Everything written after that revision is lost. To rebuild the cluster, type its name"
-                            + " (ETCD_INITIAL_CLUSTER_TOKEN):")
+                            + " (see the gate confirmed):")
                     .filter(text -> !text.isEmpty());
             if (typed.isEmpty()) {
                 ctl.terminal().note(OperationKind.REBUILD.nothingDone());

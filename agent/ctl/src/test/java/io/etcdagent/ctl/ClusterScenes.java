@@ -500,12 +500,15 @@ final class ClusterScenes {
         Script done = rebuild.ended(SUCCEEDED, CLEAR, "etcd-1 is the first member");
         return Stream.of(
                 scene("rebuild --dry-run --backup b.db", begun, plan),
-                scene("rebuild --backup b.db", begun, plan, begun, done).typing("etcd-cluster"),
+                scene("rebuild --backup b.db", begun, plan, begun, done).typing("cdf818194e3a8c32"),
                 scene("rebuild", begun, plan).typing(""),
                 // What would be refused is not asked about.
                 scene("rebuild", begun, rebuild.ended(OperationState.REFUSED, CLEAR, BLOCKED, SHUT))
-                        .typing("etcd-cluster"),
-                scene("rebuild --confirm etcd-cluster --override newest-data --reason 'its disk is gone'", begun, done),
+                        .typing("cdf818194e3a8c32"),
+                scene(
+                        "rebuild --confirm cdf818194e3a8c32 --override newest-data --reason 'its disk is gone'",
+                        begun,
+                        done),
                 // Without a terminal and without the name.
                 scene("rebuild", begun));
     }
