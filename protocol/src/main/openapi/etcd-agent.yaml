@@ -915,7 +915,7 @@ components:
         id:
           type: string
           description: Stable, for programs. Others may be added.
-          examples: [disk-free, quota-use, fragmentation, fsync-latency, commit-latency, leader-changes, raft-lag, certificate-expiry, open-files, program-replaced, backup-age, other-cluster]
+          examples: [disk-free, quota-use, fragmentation, fsync-latency, commit-latency, leader-changes, raft-lag, certificate-expiry, open-files, program-replaced, next-start, backup-age, other-cluster]
         state: { $ref: "#/components/schemas/CheckState" }
         found: { type: string, description: "What was found, in a sentence." }
         value: { type: number, format: double, description: "The worst value that was found, in the unit; absent if there is nothing to count." }

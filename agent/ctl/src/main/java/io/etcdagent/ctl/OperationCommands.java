@@ -138,8 +138,7 @@ final class OperationCommands {
                 "Start this node's member again after a stop",
                 "Waits until the member is healthy, and fails if that takes too long. Until then, no other member is"
                         + " restarted.",
-                "If its data is gone, for example with a new disk, run recover --override data-unusable instead; that"
-                        + " ends the stop too.",
+                "Refuses a start that would do harm: without data, with force-new-cluster, or with a version that does not fit the cluster. If the data is gone, run recover instead; that ends the stop too.",
                 "You can override these gates: no-alarm, settled."
             },
             footer = {"  etcd-agentctl start", "  etcd-agentctl start --settle 30s"})

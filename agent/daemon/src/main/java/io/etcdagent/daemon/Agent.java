@@ -29,6 +29,7 @@ import io.etcdagent.daemon.coordination.SharedState;
 import io.etcdagent.daemon.data.DataReader;
 import io.etcdagent.daemon.diagnosis.Diagnostics;
 import io.etcdagent.daemon.diagnosis.DiskReader;
+import io.etcdagent.daemon.diagnosis.NextStartDiagnosis;
 import io.etcdagent.daemon.discovery.ConfigWarnings.Problem;
 import io.etcdagent.daemon.discovery.LocalMember;
 import io.etcdagent.daemon.discovery.SourcedValue;
@@ -55,6 +56,8 @@ import io.etcdagent.daemon.operation.Operations;
 import io.etcdagent.daemon.operation.RestoredData;
 import io.etcdagent.daemon.operation.Unlock;
 import io.etcdagent.daemon.preflight.Preflight;
+import io.etcdagent.daemon.preflight.PreflightMonitor;
+import io.etcdagent.daemon.preflight.PreflightReport;
 import io.etcdagent.daemon.rollout.RolloutStore;
 import io.etcdagent.daemon.rollout.Rollouts;
 import io.etcdagent.daemon.storage.AtomicFile;
@@ -113,6 +116,7 @@ final class Agent implements AutoCloseable {
     private final OtherClusters otherClusters;
     private final NewConnectionProbe newConnections;
     private final NodeMonitor nodeMonitor;
+    private final PreflightMonitor preflightMonitor;
     private final SharedState shared;
     private final AgentRegistry registry;
     private final Operations operations;
@@ -219,7 +223,9 @@ final class Agent implements AutoCloseable {
         registry = new AgentRegistry(shared, config.keys(), CALL, () -> registration(version, since), time);
 
         // What stops and starts this node's member.
-        Preflight preflight = platform.preflight(config);
+        Preflight hostPreflight = platform.preflight(config);
+        Supplier<PreflightReport> preflight = () -> hostPreflight.check(cluster());
+        preflightMonitor = new PreflightMonitor(() -> journal.excuse(preflight.get()), time);
         Diagnostics diagnostics = new Diagnostics(
                 identity,
                 unit,
@@ -230,7 +236,7 @@ final class Agent implements AutoCloseable {
                 rollbacks::marks);
         Dependencies dependencies = new Dependencies(
                 unit,
-                () -> preflight.check(cluster()),
+                preflight,
                 platform.between(config, state),
                 BootId::read,
                 health::freshOrBlind,
@@ -293,6 +299,7 @@ final class Agent implements AutoCloseable {
         healthApi = new HealthApi(
                 health,
                 nodeMonitor,
+                preflightMonitor,
                 shared,
                 staleAfter.plus(CALL),
                 operations,
@@ -301,7 +308,7 @@ final class Agent implements AutoCloseable {
                 otherClusters,
                 dependencies.gates(),
                 this::localNode,
-                diagnostics,
+                () -> NextStartDiagnosis.add(diagnostics.get(), journal.excuse(preflight.get())),
                 this::remarks);
         metrics = new AgentMetrics(
                 version,
@@ -474,6 +481,7 @@ final class Agent implements AutoCloseable {
         health.start((view, onDemand) -> otherClusters.annotate(view), newConnections);
         otherClusters.start();
         nodeMonitor.start();
+        preflightMonitor.start();
         shared.start();
         rollbacks.start(health::latestFull, shared, config.healthInterval());
         operations.start();
@@ -530,6 +538,7 @@ final class Agent implements AutoCloseable {
         registry.close();
         rollbacks.close();
         shared.close();
+        preflightMonitor.close();
         nodeMonitor.close();
         otherClusters.close();
         health.close();

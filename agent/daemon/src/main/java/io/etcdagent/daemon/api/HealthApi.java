@@ -13,6 +13,7 @@ import io.etcdagent.daemon.coordination.SharedState.CachedDisruption;
 import io.etcdagent.daemon.operation.GateCheck;
 import io.etcdagent.daemon.operation.LocalNode;
 import io.etcdagent.daemon.operation.Operations;
+import io.etcdagent.daemon.preflight.PreflightMonitor;
 import io.etcdagent.daemon.rollout.Rollouts;
 import io.etcdagent.protocol.DiagnosisReport;
 import io.etcdagent.protocol.GateView;
@@ -25,7 +26,10 @@ import io.etcdagent.protocol.OperationKind;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Semaphore;
+import java.util.concurrent.TimeUnit;
+import java.util.function.Function;
 import java.util.function.Supplier;
 import java.util.stream.Stream;
 import org.slf4j.Logger;
@@ -45,8 +49,12 @@ public final class HealthApi implements AgentApi.Health {
     /** Only two requests may wait for a fresh look, so that threads are left for requests that must not wait. */
     private final Semaphore waiting = new Semaphore(2);
 
+    /** After that the report has the previous preflight. */
+    private static final Duration PREFLIGHT_TIMEOUT = Duration.ofSeconds(1);
+
     private final HealthMonitor monitor;
     private final NodeMonitor nodeMonitor;
+    private final PreflightMonitor preflight;
     private final SharedState shared;
     private final Duration staleAfter;
     private final Operations operations;
@@ -67,6 +75,7 @@ public final class HealthApi implements AgentApi.Health {
     public HealthApi(
             HealthMonitor monitor,
             NodeMonitor nodeMonitor,
+            PreflightMonitor preflight,
             SharedState shared,
             Duration staleAfter,
             Operations operations,
@@ -79,6 +88,7 @@ public final class HealthApi implements AgentApi.Health {
             Supplier<List<String>> remarks) {
         this.monitor = monitor;
         this.nodeMonitor = nodeMonitor;
+        this.preflight = preflight;
         this.shared = shared;
         this.staleAfter = staleAfter;
         this.operations = operations;
@@ -93,7 +103,9 @@ public final class HealthApi implements AgentApi.Health {
 
     @Override
     public HealthReport health() {
-        List<CheckView> checks = Stream.concat(nodeMonitor.checks().stream(), backups.check().stream())
+        List<CheckView> checks = Stream.of(
+                        nodeMonitor.checks().stream(), preflight.check().stream(), backups.check().stream())
+                .flatMap(Function.identity())
                 .toList();
         CachedDisruption latest = shared.disruption();
         HealthReport seen = monitor.report(new OtherReasons(
@@ -114,7 +126,10 @@ public final class HealthApi implements AgentApi.Health {
 
     @Override
     public HealthReport freshHealth() {
+        CompletableFuture<Void> checked =
+                preflight.refresh().completeOnTimeout(null, PREFLIGHT_TIMEOUT.toMillis(), TimeUnit.MILLISECONDS);
         lookNow();
+        checked.join();
         return health();
     }
 

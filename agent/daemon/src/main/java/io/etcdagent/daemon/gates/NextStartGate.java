@@ -1,16 +1,17 @@
 package io.etcdagent.daemon.gates;
 
 import io.etcdagent.daemon.preflight.PreflightFinding;
+import io.etcdagent.daemon.preflight.PreflightFinding.Kind;
 import io.etcdagent.daemon.preflight.PreflightReport;
 import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.OperationKind;
 import java.util.List;
 import java.util.Set;
-import java.util.stream.Collectors;
 
 /** The gate that judges the action itself: etcd is stopped or started only if the preflight allows its next start. */
 public final class NextStartGate {
 
-    public static final String NAME = "next-start";
+    public static final String NAME = PreflightReport.ID;
 
     private NextStartGate() {}
 
@@ -24,21 +25,20 @@ public final class NextStartGate {
         return evaluate(report, report.startBlockers());
     }
 
-    private static GateView evaluate(PreflightReport report, List<PreflightFinding> blockers) {
-        Gate.Finding finding;
-        if (!blockers.isEmpty()) {
-            finding = Gate.closed(
-                    messages(blockers),
-                    blockers.stream().map(PreflightFinding::remedy).distinct().collect(Collectors.joining(". ")));
-        } else if (report.findings().isEmpty()) {
-            finding = Gate.open("etcd accepts its settings, and its version, certificates and data are in order.");
-        } else {
-            finding = Gate.open(messages(report.findings()));
-        }
-        return finding.of(NAME, true, Set.of());
+    /**
+     * Before a recovery or a rebuild, which could not be finished or undone if the new member did not start. The old data
+     * does not matter to them, and they have their own gates for the peer URL.
+     */
+    public static GateView beforeReplacement(PreflightReport report, OperationKind kind) {
+        // The join settings switch off force-new-cluster. A rebuilt cluster has no other member whose version counts.
+        Kind harmless = kind == OperationKind.RECOVER ? Kind.FORCE_NEW_CLUSTER : Kind.VERSION_SKEW;
+        return beforeRestart(report.without(
+                Set.of(Kind.NO_DATA, Kind.WRONG_DATA, Kind.NO_BACKEND, Kind.PEER_URL_MISMATCH, harmless)));
     }
 
-    private static String messages(List<PreflightFinding> findings) {
-        return findings.stream().map(PreflightFinding::message).collect(Collectors.joining(" "));
+    private static GateView evaluate(PreflightReport report, List<PreflightFinding> blockers) {
+        String evidence = report.summary(blockers);
+        return (blockers.isEmpty() ? Gate.open(evidence) : Gate.closed(evidence, PreflightReport.remedies(blockers)))
+                .of(NAME, true, Set.of());
     }
 }

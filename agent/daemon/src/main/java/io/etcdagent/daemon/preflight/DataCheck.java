@@ -65,12 +65,12 @@ final class DataCheck {
         }
         try {
             if (!next.isComplete()) {
-                return checkBehindWrapper(next, running.orElse(configured), joining);
+                return checkBehindWrapper(next, cluster, running.orElse(configured), joining);
             }
             if (!hasLog(configured)) {
                 return joining || isAddedToJoin(next.settings(), cluster)
                         ? List.of()
-                        : List.of(noData(next, configured, running));
+                        : List.of(noData(next, cluster, configured, running));
             }
         } catch (AccessDeniedException e) {
             // etcd, as the same user, exits at this directory too.
@@ -90,16 +90,16 @@ final class DataCheck {
         Path backend = backend(next.settings());
         if (Files.notExists(backend) && !joining) {
             // With a separate WAL directory, this is a data directory that was lost or not mounted.
-            findings.add(
-                    new PreflightFinding(
-                            next.settings().isSet("wal-dir") ? Kind.NO_DATA : Kind.NO_BACKEND,
-                            "The backend file " + backend + " does not exist.",
-                            "If its disk is not mounted or data-dir is wrong, correct that. Otherwise run: etcd-agentctl diagnose"));
+            findings.add(new PreflightFinding(
+                    next.settings().isSet("wal-dir") ? Kind.NO_DATA : Kind.NO_BACKEND,
+                    "The backend file " + backend + " does not exist.",
+                    "If its disk is not mounted or data-dir is wrong, correct that. " + replaceAdvice(next, cluster)));
         }
         return findings;
     }
 
-    private List<PreflightFinding> checkBehindWrapper(NextStart next, Path likely, boolean joining) throws IOException {
+    private List<PreflightFinding> checkBehindWrapper(NextStart next, ClusterView cluster, Path likely, boolean joining)
+            throws IOException {
         Optional<Path> last = lastWalDirectory.read().map(String::strip).map(Path::of);
         if (hasLog(likely)) {
             if (!last.equals(Optional.of(likely))) {
@@ -110,7 +110,7 @@ final class DataCheck {
         if (last.isEmpty()) {
             return next.errors().isEmpty() ? List.of(notChecked("its location is not known")) : List.of();
         }
-        return joining || hasLog(last.get()) ? List.of() : List.of(noData(next, last.get(), Optional.empty()));
+        return joining || hasLog(last.get()) ? List.of() : List.of(noData(next, cluster, last.get(), Optional.empty()));
     }
 
     private void save(Path directory) {
@@ -148,7 +148,8 @@ final class DataCheck {
         return cluster.members().stream().flatMap(list -> list.members().stream());
     }
 
-    private static PreflightFinding noData(NextStart next, Path directory, Optional<Path> running) throws IOException {
+    private static PreflightFinding noData(NextStart next, ClusterView cluster, Path directory, Optional<Path> running)
+            throws IOException {
         String message = "There is no data in " + directory
                 + ", so etcd would start empty, and could found an empty cluster with the old cluster ID.";
         if (running.isPresent() && hasLog(running.get())) {
@@ -160,7 +161,15 @@ final class DataCheck {
                 message,
                 "If its disk is not mounted or data-dir is wrong, correct that"
                         + (next.isComplete() ? "" : " (if the data was moved: systemctl start " + next.unit() + ")")
-                        + ". If the data is lost, run: etcd-agentctl diagnose");
+                        + ". " + replaceAdvice(next, cluster));
+    }
+
+    /** A running etcd keeps its deleted files open, and serves until it is stopped. */
+    private static String replaceAdvice(NextStart next, ClusterView cluster) {
+        return "If this member's data is lost, run: "
+                + (next.running().isPresent() && !cluster.listStale()
+                        ? "etcd-agentctl stop && etcd-agentctl recover"
+                        : "etcd-agentctl diagnose");
     }
 
     private static String moveAdvice() {
@@ -182,8 +191,8 @@ final class DataCheck {
                     Kind.WRONG_DATA,
                     "The data in " + directory + " belongs to cluster " + clusterId.hex()
                             + ", but this node belongs to cluster " + expected.hex() + ".",
-                    "Put this member's data back, or run: etcd-agentctl diagnose. Only if every member was restored from one snapshot, run on each: systemctl start --no-block "
-                            + next.unit()));
+                    "Put this member's data back. If every member was restored from one snapshot, run on each: systemctl start --no-block "
+                            + next.unit() + ". " + replaceAdvice(next, cluster)));
         }
         List<URI> urls = next.settings().urls("initial-advertise-peer-urls").value();
         boolean isOtherMember = cluster.find(memberId)
@@ -194,7 +203,7 @@ final class DataCheck {
                 ? List.of(new PreflightFinding(
                         Kind.WRONG_DATA,
                         "The data in " + directory + " belongs to another member, " + cluster.label(memberId) + ".",
-                        "Put this member's data back, or run: etcd-agentctl diagnose"))
+                        "Put this member's data back. " + replaceAdvice(next, cluster)))
                 : List.of();
     }
 

@@ -26,6 +26,7 @@ import java.util.Collections;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Optional;
+import java.util.Set;
 import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
@@ -289,6 +290,7 @@ public final class HostPreflight implements Preflight {
         }
         List<PreflightFinding> findings = new ArrayList<>();
         etcd.version(next, program)
+                .filter(version -> !allMembersRun(version, cluster))
                 .ifPresent(version -> clusterVersion(next, cluster)
                         .flatMap(current -> checkVersion(program, version, current))
                         .ifPresent(findings::add));
@@ -304,6 +306,14 @@ public final class HostPreflight implements Preflight {
         findings.addAll(certificates.check(next.settings(), time.now()));
         findings.addAll(etcd.validate(next, program, files));
         return findings;
+    }
+
+    /** Then the version in this member's data does not matter: the disk may be from before several upgrades. */
+    private static boolean allMembersRun(EtcdVersion version, ClusterView cluster) {
+        Set<Optional<Integer>> minors = cluster.statuses()
+                .map(status -> EtcdVersion.parse(status.version()).map(EtcdVersion::minor))
+                .collect(Collectors.toSet());
+        return minors.equals(Set.of(Optional.of(version.minor())));
     }
 
     /** A member without data has to match the oldest running member. */
