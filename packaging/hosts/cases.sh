@@ -101,6 +101,18 @@ END
     is_healthy
 }
 
+# etcd-io/etcd#10312, helm/helm#1707
+case_config_beats_flags() {
+    unit Type=notify User=etcd 'ExecStart=/usr/bin/etcd --config-file=/etc/etcd/etcd.conf.yml --quota-backend-bytes=6442450944'
+    printf '%s\n' 'name: e1' 'data-dir: /var/lib/etcd/default' 'quota-backend-bytes: 8.589934592e+09' 'max-wal: 3' |
+        puts etc/etcd/etcd.conf.yml 0644
+    boots
+    is_healthy
+    checks "the flag and the misspelled key are ignored" 'etcd ignores --quota-backend-bytes.*ignores: max-wal '
+    never_checks "a float is no problem" PROBLEM
+    shows "health: the quota of the file counts" '8[.]0 GiB' etcd-agentctl health --detail
+}
+
 # etcd-io/etcd#11101
 case_config_tls_at_the_top() {
     unit Type=notify User=etcd 'ExecStart=/usr/bin/etcd --config-file=/etc/etcd/etcd.conf.yml'

@@ -21,9 +21,7 @@ import io.etcdagent.testkit.TestAgents;
 import io.etcdagent.testkit.Workload;
 import java.time.Duration;
 import java.util.List;
-import java.util.Map;
 import java.util.Objects;
-import java.util.Optional;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Tag;
@@ -102,24 +100,19 @@ final class AgentsDefragmentMembersTest {
 
     @Test
     @Tag("long")
-    void anEtcdThatEndsMeanwhileIsNotStartedByWhoNeverStoppedIt(TestAgents agents) throws Exception {
+    void anEtcdThatCrashesMeanwhileIsStartedAgain(TestAgents agents) throws Exception {
         TestAgent agent = agents.followers().get(0);
         FaultPoints points = FaultPoints.of(agent);
         points.arm("verify.before");
-        agent.terminate();
-        agent.start(Map.of("ETCD_AGENT_VERIFY_TIMEOUT", "2"));
-        agent.awaitReady();
         String operation = agent.order(OperationKind.DEFRAGMENT);
         points.awaitReached();
         agent.endEtcd();
         points.release();
 
         OperationView ended = agent.end(operation);
-        assertEquals(OperationState.FAILED, ended.state(), ended.message());
-        assertTrue(ended.message().contains("the disruption record stays"), ended.message());
-        agent.awaitWords("to be defragmented (operation " + operation + ")");
-        assertEquals(Optional.empty(), agent.etcd());
-        agent.startAnew();
+        assertEquals(OperationState.SUCCEEDED, ended.state(), ended.message());
+        assertTrue(agent.etcd().isPresent());
+        assertEquals(null, agent.client().lock().disruption());
     }
 
     private long size(TestAgent agent) throws Exception {

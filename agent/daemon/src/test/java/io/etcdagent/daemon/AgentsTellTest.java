@@ -7,6 +7,7 @@ import static org.junit.jupiter.api.Assertions.assertTimeoutPreemptively;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.checks.Check;
+import io.etcdagent.daemon.preflight.PreflightReport;
 import io.etcdagent.daemon.testing.SharedClusters;
 import io.etcdagent.protocol.DiagnosisReport;
 import io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice;
@@ -30,6 +31,7 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.Collectors;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.ExtendWith;
@@ -45,8 +47,11 @@ final class AgentsTellTest {
     void aHealthyClusterIsToldAsItIs(TestAgents agents) throws Exception {
         TestAgent agent = agents.get(0);
         assertEquals(
-                Arrays.stream(Check.values()).map(Check::id).toList(),
-                agent.client().health().checks().stream().map(CheckView::id).toList());
+                Stream.concat(Arrays.stream(Check.values()).map(Check::id), Stream.of(PreflightReport.ID))
+                        .toList(),
+                agent.client().freshHealth().checks().stream()
+                        .map(CheckView::id)
+                        .toList());
         for (TestAgent each : agents.all()) {
             // On a busy machine, a single look may find that a member answers late.
             Await.until(

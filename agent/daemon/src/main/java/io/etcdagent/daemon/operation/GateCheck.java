@@ -203,7 +203,7 @@ public record GateCheck(Dependencies deps) {
                 .orElse("unknown");
         long largestBackend =
                 seen.cluster().statuses().mapToLong(MemberStatus::dbSize).max().orElse(0);
-        return Gate.check(
+        List<GateView> gates = new ArrayList<>(Gate.check(
                 RecoverGates.GATES,
                 new RecoverGates.Situation(
                         seen,
@@ -214,7 +214,9 @@ public record GateCheck(Dependencies deps) {
                         deps.repairs().data().state(dead, largestBackend),
                         cause,
                         deps.unit().manualCommands()),
-                overrides(request));
+                overrides(request)));
+        gates.add(NextStartGate.beforeReplacement(deps.preflight().get(), OperationKind.RECOVER));
+        return gates;
     }
 
     private Optional<String> joinObstacle() {

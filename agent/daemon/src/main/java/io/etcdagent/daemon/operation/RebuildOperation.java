@@ -9,6 +9,7 @@ import io.etcdagent.daemon.etcd.EtcdException;
 import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.etcd.Transaction;
 import io.etcdagent.daemon.gates.Gate;
+import io.etcdagent.daemon.gates.NextStartGate;
 import io.etcdagent.daemon.gates.RebuildGates;
 import io.etcdagent.daemon.gates.RebuildGates.DataSource;
 import io.etcdagent.daemon.gates.RebuildGates.WalState;
@@ -19,12 +20,14 @@ import io.etcdagent.daemon.operation.RestoredData.Manifest;
 import io.etcdagent.daemon.time.Deadline;
 import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.Phase;
 import java.io.IOException;
 import java.net.URI;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -217,7 +220,10 @@ final class RebuildOperation extends Operation {
     }
 
     private List<GateView> gates(Evidence evidence) {
-        return Gate.check(RebuildGates.GATES, evidence.situation(), GateCheck.overrides(run.request()));
+        List<GateView> gates = new ArrayList<>(
+                Gate.check(RebuildGates.GATES, evidence.situation(), GateCheck.overrides(run.request())));
+        gates.add(NextStartGate.beforeReplacement(deps.preflight().get(), OperationKind.REBUILD));
+        return gates;
     }
 
     // ---- past the point of no return ----
