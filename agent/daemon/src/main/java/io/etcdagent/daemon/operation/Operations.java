@@ -196,11 +196,10 @@ public final class Operations implements AutoRecovery.Requests, AutoCloseable {
         LocalNode node = (kind.makesNewMember() ? deps.repairs().configuredNode() : deps.node())
                 .get()
                 .or(() -> kind == OperationKind.REBUILD ? nodeWithoutCluster() : Optional.empty())
-                .orElseThrow(() -> new RequestRefused(
-                        Why.NOT_READY,
-                        "this agent does not know its own member yet, because that has never answered; see:"
-                                + " etcd-agentctl health; if etcd is down, "
-                                + deps.unit().manualCommands().start()));
+                .orElseThrow(
+                        () -> new RequestRefused(
+                                Why.NOT_READY,
+                                "The local etcd has not responded yet, so its member ID is unknown. Run: etcd-agentctl diagnose"));
         refuseWhileBusy(kind);
         boolean memberAway = pending instanceof PendingWork.NotBack || pending instanceof PendingWork.MemberUnknown;
         if (memberAway && !kind.makesNewMember()) {

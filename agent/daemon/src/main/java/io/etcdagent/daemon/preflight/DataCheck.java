@@ -166,10 +166,13 @@ final class DataCheck {
 
     /** A running etcd keeps its deleted files open, and serves until it is stopped. */
     private static String replaceAdvice(NextStart next, ClusterView cluster) {
+        if (cluster.members().isEmpty()) {
+            return "If the cluster's data is lost, run: etcd-agentctl rebuild --backup FILE. Only to create a cluster that never existed: systemctl start "
+                    + next.unit();
+        }
+        String stop = next.running().isPresent() ? "etcd-agentctl stop && " : "";
         return "If this member's data is lost, run: "
-                + (next.running().isPresent() && !cluster.listStale()
-                        ? "etcd-agentctl stop && etcd-agentctl recover"
-                        : "etcd-agentctl diagnose");
+                + (cluster.listStale() ? "etcd-agentctl diagnose" : stop + "etcd-agentctl recover");
     }
 
     private static String moveAdvice() {

@@ -112,6 +112,17 @@ final class EtcdProgram {
 
     private static List<PreflightFinding> validateFile(NextStart next, Path program, ConfigFile file)
             throws IOException {
+        boolean switchesUser = !next.launcher().isEmpty();
+        // etcd's user can influence which file this is, and must not get a copy of one that only root may read.
+        if (switchesUser
+                && !run(next, Path.of("/bin/cat"), List.of(file.path().toString()), Map.of())
+                        .stdout()
+                        .equals(file.text())) {
+            return List.of(new PreflightFinding(
+                    Kind.SETTINGS_REJECTED,
+                    "etcd's user may not read " + file.path() + ".",
+                    "Correct its owner or mode"));
+        }
         Map<String, String> overrides = overrides(next.settings());
         Set<String> replaced = new HashSet<>(REMOVED);
         replaced.addAll(overrides.keySet());
@@ -122,7 +133,7 @@ final class EtcdProgram {
                 .collect(Collectors.joining());
         Path copy;
         try {
-            copy = writeTemporary(file.textWith(replaced, added));
+            copy = writeTemporary(file.textWith(replaced, added), switchesUser ? "rw-r--r--" : "rw-------");
         } catch (IOException e) {
             // A full disk is a common reason for a restart, and must not prevent it.
             return List.of(new PreflightFinding(
@@ -149,12 +160,12 @@ final class EtcdProgram {
         return findings;
     }
 
-    private static Path writeTemporary(String content) throws IOException {
+    private static Path writeTemporary(String content, String permissions) throws IOException {
         Path file = Files.createTempFile("etcd-agent-preflight", ".yml");
         try {
-            // etcd may run as another user than this process.
+
             return Files.setPosixFilePermissions(
-                    Files.writeString(file, content), PosixFilePermissions.fromString("rw-r--r--"));
+                    Files.writeString(file, content), PosixFilePermissions.fromString(permissions));
         } catch (IOException e) {
             Files.deleteIfExists(file);
             throw e;
