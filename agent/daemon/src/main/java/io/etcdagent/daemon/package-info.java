@@ -7,6 +7,7 @@
  * <ul>
  *   <li>the steps of a restart, in their order: {@code operation.RestartOperation};
  *   <li>whether a member may be stopped now, and why not: {@code gates.StopGates};
+ *   <li>whether etcd would come back, and whether its start would do harm: {@code preflight.HostPreflight};
  *   <li>what happens to a member whose agent died after stopping etcd: {@code operation.CrashRecovery}; if the agent
  *       does not come back: {@code unit.RescueTimer};
  *   <li>which agent may act: {@code coordination.RestartLock}, and after it {@code coordination.DisruptionRecord};
