@@ -170,7 +170,11 @@ public final class Diagnostics implements Supplier<DiagnosisReport> {
         }
         try {
             run.addAll(unit.runLog(LINES));
-            if (check.unit().filter(state -> startedAgain(state, check.at())).isPresent()) {
+            // A run that has ended speaks for itself.
+            if (check.unit()
+                    .filter(state -> startedAgain(state, check.at()))
+                    .filter(state -> state.mainPid() != 0 || run.isEmpty())
+                    .isPresent()) {
                 before = EtcdLog.runBefore(unit.logTail(LINES));
             }
         } catch (UnitException e) {

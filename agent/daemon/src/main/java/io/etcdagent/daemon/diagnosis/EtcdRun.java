@@ -12,7 +12,8 @@ import java.util.regex.Pattern;
 
 /**
  * The log of one etcd process: how far it got, and why it exited. It depends only on the order in which etcd starts
- * (etcdmain/etcd.go, embed/etcd.go), not on what went wrong.
+ * (etcdmain/etcd.go, embed/etcd.go), not on what went wrong. Under systemd, capnslog, the default logger of
+ * 3.4, writes bare messages without time, level or package.
  */
 record EtcdRun(List<String> lines) {
 
@@ -27,14 +28,16 @@ record EtcdRun(List<String> lines) {
     }
 
     /** etcd prints these before it has set up its logger, so at any log level. */
-    private static final String PARSE_ERROR = "failed to verify flags|error verifying flags|pkg/flags: conflicting"
-            + "|\"level\":\"fatal\".*\"caller\":\"flags/|^flag provided but not defined|^flag needs an argument"
-            + "|^bad flag syntax|^invalid (?:boolean )?value ";
+    private static final String PARSE_ERROR =
+            "failed to verify flags|error verifying flags|conflicting environment variable"
+                    + "|\"level\":\"fatal\".*\"caller\":\"flags/|^flag provided but not defined|^flag needs an argument"
+                    + "|^bad flag syntax|^invalid (?:boolean )?value ";
 
     private static final Pattern BEGINS =
-            Pattern.compile(PARSE_ERROR + "|\"Running: \"|etcdmain: etcd Version: |configuring peer listeners");
-    private static final Pattern OPENS_DATA = Pattern.compile("starting an etcd server|embed: name = ");
-    private static final Pattern RUNS = Pattern.compile("starting etcd server|etcdserver: starting server");
+            Pattern.compile(PARSE_ERROR + "|\"Running: \"|(?:^|etcdmain: )etcd Version: |configuring peer listeners");
+    private static final Pattern OPENS_DATA = Pattern.compile("starting an etcd server|(?:^|embed: )name = ");
+    private static final Pattern RUNS =
+            Pattern.compile("starting etcd server|(?:^|etcdserver: )starting server\\.\\.\\.");
 
     private static final String CRASH = "^panic: |^fatal error: |^\\{\"level\":\"panic\"";
     private static final Pattern CRASHES = Pattern.compile(CRASH);
@@ -42,10 +45,17 @@ record EtcdRun(List<String> lines) {
             PARSE_ERROR + "|" + CRASH + "|^(?:\\S+ \\S+ )?C \\| |^\\{\"level\":\"fatal\"|^\\S+ (?:fatal|panic) ");
 
     /** A line of one of etcd's loggers: zap with JSON, zap for the console, or capnslog. */
-    private static final Pattern LOGGED = Pattern.compile("^\\{\"level\":|^\\d{4}-\\d\\d-\\d\\d[T ]|^[A-Z] \\| |^raft");
+    private static final Pattern LOGGED =
+            Pattern.compile("^\\{\"level\":|^\\d{4}-\\d\\d-\\d\\d[T ]|^[A-Z] \\| |^raft|^\\[WARNING\\] ");
+
+    private static final Pattern FROM_SYSTEMD =
+            Pattern.compile("^\\S+\\.service: |^(?:Starting|Started|Stopping|Stopped|Failed to start) ");
+
+    /** More lines than this are not the error of a wrapper, but the end of a long log. */
+    private static final int MAX_WRAPPER_LINES = 10;
 
     private static final Pattern MEMBERSHIP_CHANGE = Pattern.compile(
-            "\"msg\":\"(?:added|removed|updated) member\"|membership: (?:added|removed|updated) member ");
+            "\"msg\":\"(?:added|removed|updated) member\"|(?:^|membership: )(?:added|removed|updated) member ");
 
     /** Only zap's time: capnslog writes no time zone. */
     private static final Pattern TIME = Pattern.compile("^\\{\"level\":\"\\w+\",\"ts\":\"([^\"]+)\"");
@@ -66,13 +76,25 @@ record EtcdRun(List<String> lines) {
             return Stage.LOADING_DATA;
         }
         // If no line is etcd's, a wrapper or the loader has failed.
-        boolean neverRan = !lines.isEmpty() && !contains(LOGGED) && !hasCrashed() && !EtcdLog.hasStackTrace(lines);
+        boolean neverRan = lastMessage().isPresent()
+                && lines.size() <= MAX_WRAPPER_LINES
+                && !contains(LOGGED)
+                && !hasCrashed()
+                && !EtcdLog.hasStackTrace(lines);
         return neverRan || contains(BEGINS) ? Stage.CONFIGURING : Stage.UNKNOWN;
     }
 
     /** The line with which etcd gave up. */
     Optional<String> exitLine() {
         return lines.stream().filter(line -> EXITS.matcher(line).find()).findFirst();
+    }
+
+    /** The last line, if it has no level that shows whether it is an error. */
+    Optional<String> lastMessage() {
+        return lines.stream()
+                .filter(line -> !line.isBlank() && !FROM_SYSTEMD.matcher(line).find())
+                .reduce((first, second) -> second)
+                .filter(line -> !LOGGED.matcher(line).find());
     }
 
     /** Whether etcd panicked, as opposed to exiting with an error. */

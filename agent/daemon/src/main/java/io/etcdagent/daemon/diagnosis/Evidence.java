@@ -201,11 +201,33 @@ record Evidence(
                 member -> isLocal(member) ? Optional.empty() : unhealthy(member), "Every other member is healthy now.");
     }
 
-    /** For lines that even a healthy cluster logs now and then. */
-    Outcome anyMemberNotServing() {
-        Outcome local = notServing();
-        Outcome others = otherMemberNotServing();
-        return local.fails() || (!local.holds() && others.holds()) ? others : local;
+    /**
+     * For lines about connections that were rejected, which may be as old as the process. They explain nothing about a
+     * member that is down.
+     */
+    Outcome anyRunningMemberNotServing() {
+        Outcome found = any(
+                member -> unhealthy(member).filter(any -> cluster().liveness(member) != Liveness.DEAD),
+                "Every member that is running is healthy now.");
+        return localMember().isEmpty() && !found.holds() ? notServing() : found;
+    }
+
+    /** For lines about a member with unexpected IDs, which cannot be one that has answered with the expected ones. */
+    Outcome anyMemberUnidentified() {
+        Outcome found = any(
+                member -> unhealthy(member)
+                        .filter(any -> cluster().liveness(member) != Liveness.DEAD
+                                && !cluster().answers().containsKey(member)),
+                "Every member that is running has the expected IDs now.");
+        boolean localUnidentified =
+                localMember().isEmpty() || ExitEvidence.line(this).isPresent();
+        return localUnidentified && !found.holds() ? notServing() : found;
+    }
+
+    /** Without a quorum, etcd logs symptoms all the time, and its alarms cannot be read. */
+    Outcome noVoterServes() {
+        return Outcome.of(
+                cluster().members().isPresent() && cluster().servingVoters().isEmpty(), "No voter serves.");
     }
 
     Outcome unstartedMember() {

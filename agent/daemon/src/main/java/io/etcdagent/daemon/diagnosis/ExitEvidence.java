@@ -18,15 +18,11 @@ final class ExitEvidence {
     /** The line with which etcd exited; empty if it did not, or if that is no longer evidence. */
     static Optional<String> line(Evidence evidence) {
         EtcdRun run = evidence.run();
-        boolean failedEarly = run.stage() == Stage.CONFIGURING
-                && evidence.check()
-                        .unit()
-                        .filter(unit -> unit.mainPid() == 0 && unit.result().equals("exit-code"))
-                        .isPresent();
-        return run.exitLine()
-                .or(() -> failedEarly
-                        ? run.lines().stream().filter(line -> !line.isBlank()).reduce((first, second) -> second)
-                        : Optional.empty());
+        boolean failed = evidence.check()
+                .unit()
+                .filter(unit -> unit.mainPid() == 0 && unit.result().equals("exit-code"))
+                .isPresent();
+        return run.exitLine().or(() -> run.lastMessage().filter(line -> failed));
     }
 
     static Outcome exited(Evidence evidence) {

@@ -394,7 +394,7 @@ final class FailureCatalogue {
             failure("cluster-id-mismatch", BLOCKING)
                     .logs("request cluster ID mismatch")
                     .logs("request sent was ignored .*cluster ID mismatch")
-                    .needs(Evidence::anyMemberNotServing)
+                    .needs(Evidence::anyMemberUnidentified)
                     .provenBy(DiskEvidence::ofAnotherCluster)
                     .unless(DiskEvidence::stray)
                     .means("This etcd, or a member that connects to it, belongs to another cluster.")
@@ -407,7 +407,7 @@ final class FailureCatalogue {
                     .logs("ignored streaming request; ID mismatch")
                     .logs("streaming request ignored \\(ID mismatch")
                     .logs("(?:rejected Raft|cannot process) message to mismatch member")
-                    .needs(Evidence::anyMemberNotServing)
+                    .needs(Evidence::anyMemberUnidentified)
                     .provenBy(Evidence::notServing, DiskEvidence::walOfAnotherMember)
                     .means("The other members expect a different member at this node's peer URL.")
                     .because("A member that was removed and added again has a new ID; with its old data, or with"
@@ -429,7 +429,7 @@ final class FailureCatalogue {
             // --- Certificates that are rejected ---
             failure("certificate-expired", BLOCKING)
                     .logs("certificate has expired or is not yet valid", "tls: expired certificate")
-                    .needs(Evidence::anyMemberNotServing)
+                    .needs(Evidence::anyRunningMemberNotServing)
                     .provenBy(Evidence::certificateNotValid)
                     .means("A certificate has expired, or is not valid yet.")
                     .next("See which, on each host ({settings}): openssl x509 -in FILE -noout -dates; date")
@@ -437,7 +437,7 @@ final class FailureCatalogue {
                     .avoid(KEEP_TLS, DOES_NOT_HELP),
             failure("certificate-authority", BLOCKING)
                     .logs("certificate signed by unknown authority", "tls: unknown certificate authority")
-                    .needs(Evidence::anyMemberNotServing)
+                    .needs(Evidence::anyRunningMemberNotServing)
                     .means("A certificate was issued by a CA that the other side does not trust.")
                     .because("etcd keeps using its trusted CA file as it was when etcd started.")
                     .next("Compare on each host ({settings}): openssl verify -CAfile TRUSTED-CA CERT")
@@ -448,7 +448,7 @@ final class FailureCatalogue {
                     .logs("x509: certificate is not valid for any names")
                     .logs("x509: cannot validate certificate for .* because it doesn't contain any IP SANs")
                     .logs("tls: .* does not match any of DNSNames")
-                    .needs(Evidence::anyMemberNotServing)
+                    .needs(Evidence::anyRunningMemberNotServing)
                     .means("A certificate is not valid for the name or address that others use for its owner.")
                     .next("openssl x509 -in FILE -noout -ext subjectAltName; renew it with every name and address")
                     .avoid(KEEP_TLS, DOES_NOT_HELP),
@@ -456,7 +456,7 @@ final class FailureCatalogue {
                     .logs("rejected connection.*(?:tls|x509|remote error)")
                     .logs("remote error: tls: ")
                     .logs("tls: first record does not look like a TLS handshake")
-                    .needs(Evidence::anyMemberNotServing)
+                    .needs(Evidence::anyRunningMemberNotServing)
                     .means("TLS connections between members, or of clients, fail.")
                     .because("One side refuses the other's certificate; its own log has the reason.")
                     .next("Read the others' logs, and check the dates of all certificates: openssl x509 -in FILE"
@@ -490,6 +490,7 @@ final class FailureCatalogue {
                     .logs("[Dd]etected compaction hash mismatch")
                     .logs("mismatched hashes \\d+ and \\d+ for revision")
                     .exactlyIf(alarm("CORRUPT"))
+                    .unless(Evidence::noVoterServes)
                     .means("Members have different data; etcd rejects writes until somebody decides which is right.")
                     .next("Compare the members: {etcdctl} endpoint hashkv")
                     .next("If one differs from a majority, on its host: {stop}")
@@ -503,6 +504,7 @@ final class FailureCatalogue {
                     .logs("exceeded backend quota")
                     .logs("alarm NOSPACE raised", "alarm raised.*NOSPACE")
                     .exactlyIf(alarm("NOSPACE"))
+                    .unless(Evidence::noVoterServes)
                     .means("The data has reached etcd's quota; etcd accepts reads and deletes, but no puts.")
                     .next(NextSteps::repairOthersFirst)
                     .next("See how to free space, one member at a time: etcd-agentctl alarms clear --dry-run")
@@ -516,6 +518,7 @@ final class FailureCatalogue {
             failure("peer-unreachable", HINT)
                     .logs("prober detected unhealthy status", "health check for peer [0-9a-f]+ could not connect")
                     .needs(Evidence::otherMemberNotServing)
+                    .unless(Evidence::noVoterServes)
                     .means("etcd cannot reach another member.")
                     .next("On that member's host: etcd-agentctl diagnose")
                     .avoid("Do not restart this member: it is not the cause.", DOES_NOT_HELP),
@@ -525,6 +528,7 @@ final class FailureCatalogue {
                     .logs("sync duration of .*, expected less than")
                     .logs("apply request took too long")
                     .logs("took too long \\(.*\\) to execute")
+                    .unless(Evidence::noVoterServes)
                     .means("The disk or the processor of this host is too slow for etcd.")
                     .next("iostat -x 1 5; move other writers off this disk, or etcd to a faster one")
                     .avoid("Do not restart members because of this: elections make it worse.", DOES_NOT_HELP),

@@ -3,6 +3,7 @@ package io.etcdagent.daemon.diagnosis;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.cluster.OtherClusters;
+import io.etcdagent.daemon.cluster.RollbackDetector;
 import io.etcdagent.daemon.discovery.LocalMember;
 import io.etcdagent.daemon.discovery.SourcedValue;
 import io.etcdagent.daemon.etcd.Member;
@@ -64,15 +65,14 @@ final class NextSteps {
             return List.of(join.get());
         }
         List<String> steps = new ArrayList<>();
-        if (evidence.check().unit().filter(unit -> unit.mainPid() != 0).isPresent()) {
-            steps.add(
-                    isNeededForQuorum(evidence, list)
-                            ? "Leave etcd running: the quorum depends on it."
-                            : "Stop etcd: {stop}");
-        }
         long healthy = others.stream()
                 .filter(member -> !member.learner() && cluster.illness(member).isEmpty())
                 .count();
+        boolean running =
+                evidence.check().unit().filter(unit -> unit.mainPid() != 0).isPresent();
+        if (running && !isNeededForQuorum(evidence, list)) {
+            steps.add("Stop etcd: {stop}");
+        }
         if (cluster.servingVoters().isEmpty()) {
             steps.add("Replacing it needs a quorum. Wait if the other members can restore one; otherwise, on the host"
                     + " with the newest data: etcd-agentctl rebuild --dry-run");
@@ -81,7 +81,15 @@ final class NextSteps {
         }
         if (healthy < list.quorum()) {
             steps.add("Replacing it needs " + list.quorum() + " other healthy voters, but there are only " + healthy
-                    + ". On the hosts of " + unhealthyOthers(evidence) + ": etcd-agentctl diagnose");
+                    + ".");
+            if (others.stream().anyMatch(member -> cluster.silence(member).isPresent())) {
+                steps.add("If the others can be started with their data, do that. On the hosts of "
+                        + unhealthyOthers(evidence) + ": etcd-agentctl diagnose");
+            }
+            // A quorum serves, so the shortage comes from members that were rolled back. They would wait for each
+            // other.
+            steps.add("To continue with the data that the serving members have, on one of their hosts: "
+                    + RollbackDetector.ACCEPT);
             steps.add("Then check again here: etcd-agentctl diagnose");
             return steps;
         }
@@ -173,8 +181,8 @@ final class NextSteps {
         if (evidence.cluster().foreign().isPresent()) {
             return List.of(evidence.cluster().foreign().get().remedy());
         }
-        if (evidence.notServing().fails()) {
-            return List.of("This member belongs to the quorum. On the hosts of " + unhealthyOthers(evidence)
+        if (evidence.localId().flatMap(evidence.cluster()::status).isPresent()) {
+            return List.of("This member is not the stray one. On the hosts of " + unhealthyOthers(evidence)
                     + ": etcd-agentctl diagnose");
         }
         return evidence.check().unit().filter(unit -> unit.mainPid() != 0).isPresent()

@@ -10,6 +10,7 @@ import static org.junit.jupiter.api.Assertions.assertNull;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.cluster.Liveness;
+import io.etcdagent.daemon.cluster.RollbackDetector;
 import io.etcdagent.daemon.diagnosis.DiskEvidence.State;
 import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.etcd.MemberId;
@@ -21,6 +22,7 @@ import io.etcdagent.protocol.DiagnosisReport.FindingView;
 import io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice;
 import io.etcdagent.protocol.DiagnosisReport.RuledOutView;
 import java.time.Duration;
+import java.util.Collections;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
@@ -52,6 +54,8 @@ final class DiagnosisTest {
     private static final String BEGINS = "{\"level\":\"info\",\"msg\":\"configuring peer listeners\"}";
     private static final String OPENS_DATA = "{\"level\":\"info\",\"msg\":\"starting an etcd server\"}";
     private static final String RUNS = "{\"level\":\"info\",\"msg\":\"starting etcd server\"}";
+    private static final UnitState RUNNING =
+            new UnitState(ActiveState.ACTIVE, "running", Optional.of("run"), Optional.empty(), 7, "success", 0, 0);
     private static final UnitState STOPPED = unit(ActiveState.INACTIVE, "dead", "success", 0, 0);
 
     @Test
@@ -278,8 +282,42 @@ final class DiagnosisTest {
         String added = "{\"level\":\"info\",\"msg\":\"added member\"}";
         assertFound(
                 "cluster-id-mismatch",
-                cluster().cluster(cluster -> cluster.silent(3)).logged(added, mismatch));
-        assertFound("", cluster().cluster(cluster -> cluster.silent(3)).logged(mismatch, added));
+                cluster().cluster(cluster -> cluster.silent(3, Liveness.ALIVE)).logged(added, mismatch));
+        assertFound(
+                "",
+                cluster().cluster(cluster -> cluster.silent(3, Liveness.ALIVE)).logged(mismatch, added));
+    }
+
+    @Test
+    void oldLinesAboutOtherMembersDoNotHideALostQuorum() {
+        TestEvidence survivor = cluster()
+                .cluster(cluster -> cluster.readFails(1).silent(2).silent(3).alarmsUnread())
+                .logged("request cluster ID mismatch", "alarm CORRUPT raised by peer 1", SLOW);
+
+        assertFound("no-quorum", survivor);
+        assertFound("", cluster().cluster(cluster -> cluster.silent(3)).logged("remote error: tls: bad certificate"));
+    }
+
+    /** That is how 3.4 logs under systemd by default. */
+    @Test
+    void messagesWithoutALevelShowHowFarEtcdGot() {
+        String begins = "etcd Version: 3.4.23";
+        String exited = "etcd.service: Failed with result 'exit-code'.";
+        assertEquals(
+                "new words",
+                cause(assertFound("settings-refused", ended(3, 1).logged(begins, "new words", exited)))
+                        .evidence());
+        assertFound("ended-with-an-error", ended(3, 1).logged(begins, "name = m1", "new words"));
+        assertFound("crashed-loading-data", ended(3, 2).logged(begins, "name = m1", "panic: new words"));
+        assertFound(
+                "ended-with-an-error",
+                ended(3, 1)
+                        .logged(Collections.nCopies(50, "the end of a long log").toArray(String[]::new)));
+        assertFound(
+                "",
+                cluster()
+                        .cluster(cluster -> cluster.silent(3, Liveness.ALIVE))
+                        .logged("request cluster ID mismatch", "removed member 7 from cluster 8"));
     }
 
     @Test
@@ -297,6 +335,17 @@ final class DiagnosisTest {
                 "ETCDCTL_ENDPOINTS=",
                 remove + SampleCluster.id(4).hex(),
                 "ctl recover");
+    }
+
+    @Test
+    void aLostDiskAndARolledBackMemberDoNotWaitForEachOther() {
+        assertTrue(stepsForLostDisk(cluster -> cluster.rolledBack(3)).contains(RollbackDetector.ACCEPT));
+
+        String steps = steps(assertFound(
+                "rolled-back",
+                down(RUNNING).cluster(cluster -> cluster.alive(1).rolledBack(1).silent(3))));
+        assertTrue(steps.contains(RollbackDetector.ACCEPT), steps);
+        assertFalse(steps.contains("systemctl stop"), "the quorum depends on this member");
     }
 
     private static String stepsForLostDisk(Consumer<SampleCluster> secondProblem) {

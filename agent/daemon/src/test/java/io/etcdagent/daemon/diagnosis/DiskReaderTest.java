@@ -345,7 +345,7 @@ final class DiskReaderTest {
         UnitState running =
                 new UnitState(ActiveState.ACTIVE, "running", Optional.of("run"), Optional.empty(), 7, "success", 0, 0);
         TestEvidence otherDown = TestEvidence.down(3, running)
-                .cluster(cluster -> cluster.alive(1).silent(3));
+                .cluster(cluster -> cluster.alive(1).readFails(3));
         String error = "certificate has expired or is not yet valid";
 
         assertFound(
