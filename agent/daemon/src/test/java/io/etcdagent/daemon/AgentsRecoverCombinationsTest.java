@@ -1,6 +1,7 @@
 package io.etcdagent.daemon;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertNotEquals;
 import static org.junit.jupiter.api.Assertions.assertNull;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
@@ -17,6 +18,7 @@ import io.etcdagent.testkit.Etcdctl;
 import io.etcdagent.testkit.FileTree;
 import io.etcdagent.testkit.TestAgent;
 import io.etcdagent.testkit.TestAgents;
+import java.nio.file.Files;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
@@ -102,6 +104,48 @@ final class AgentsRecoverCombinationsTest {
             awaitVoters(etcdctl, 3);
             assertTrue(etcdctl.run("alarm", "list").isBlank());
         }
+    }
+
+    @Test
+    void aLearnerThatLosesItsDiskStaysALearner() throws Exception {
+        try (TestAgents agents = TestAgents.start(AgentsSetup.of(3))) {
+            Etcdctl etcdctl = new Etcdctl(agents.leader().endpoint());
+            TestAgent learner = agents.followers().get(0);
+            String[] member = entryOf(learner, etcdctl).split(", ", -1);
+            learner.terminate();
+            loseDisk(learner);
+            etcdctl.removeMember(member[0], TIMEOUT);
+            Await.until(
+                    "it is added",
+                    TIMEOUT,
+                    () -> etcdctl.run("member", "add", learner.name(), "--learner", "--peer-urls=" + member[3])
+                            .contains("added"));
+            Files.writeString(learner.stateDirectory().resolve("etcd.join"), "ETCD_INITIAL_CLUSTER_STATE=existing\n");
+            learner.start();
+            String before =
+                    Await.until("it has joined", TIMEOUT, () -> entryOf(learner, etcdctl), line -> !line.isEmpty());
+            Await.until(
+                    "its agent knows it",
+                    TIMEOUT,
+                    () -> before.startsWith(learner.client().diagnosis().memberId()));
+            loseDisk(learner);
+
+            OperationView recovered = recover(learner);
+
+            assertEquals(OperationState.SUCCEEDED, recovered.state(), recovered.message());
+            String after = entryOf(learner, etcdctl);
+            assertNotEquals(before, after);
+            assertTrue(after.endsWith("true"), after);
+        }
+    }
+
+    /** The member's line in the member list; empty until it has joined. */
+    private static String entryOf(TestAgent agent, Etcdctl etcdctl) {
+        return etcdctl.run("member", "list")
+                .lines()
+                .filter(line -> line.contains(" " + agent.name() + ","))
+                .findFirst()
+                .orElse("");
     }
 
     private static void loseDisk(TestAgent agent) {
