@@ -1,5 +1,7 @@
 package io.etcdagent.daemon;
 
+import io.etcdagent.protocol.client.AgentException;
+import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertNotEquals;
 import static org.junit.jupiter.api.Assertions.assertNull;
@@ -27,7 +29,7 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
-/** A lost disk together with a second problem: following the diagnosis must end in a healthy cluster. */
+/** Lost or foreign data, and a second problem: following the diagnosis must end in a healthy cluster. */
 @Tag("long")
 @Timeout(value = 10, unit = TimeUnit.MINUTES)
 final class AgentsRecoverCombinationsTest {
@@ -136,6 +138,24 @@ final class AgentsRecoverCombinationsTest {
             String after = entryOf(learner, etcdctl);
             assertNotEquals(before, after);
             assertTrue(after.endsWith("true"), after);
+        }
+    }
+
+    @Test
+    void aMemberWithTheDataOfAnotherClusterIsTheStrayOneAndRejoins() throws Exception {
+        try (TestAgents agents = TestAgents.start(AgentsSetup.of(3))) {
+            Etcdctl etcdctl = new Etcdctl(agents.leader().endpoint());
+            TestAgent stray = agents.followers().get(0);
+            agents.makeClusterAnew(stray);
+            Await.until("it has a WAL", TIMEOUT, () -> Files.exists(stray.dataDirectory().resolve("member/wal")));
+            stray.endEtcd();
+
+            assertEquals("stray-member", stray.client().diagnosis().findings().get(0).id());
+            assertThrows(AgentException.class, () -> stray.order(RECOVER), "its writes are lost only on request");
+            OperationView recovered = stray.end(stray.order(RECOVER.withOverrides(List.of("data-unusable"))));
+
+            assertEquals(OperationState.SUCCEEDED, recovered.state(), recovered.message());
+            awaitVoters(etcdctl, 3);
         }
     }
 
