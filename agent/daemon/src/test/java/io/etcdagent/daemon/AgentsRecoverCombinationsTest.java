@@ -1,10 +1,9 @@
 package io.etcdagent.daemon;
 
-import io.etcdagent.protocol.client.AgentException;
-import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertNotEquals;
 import static org.junit.jupiter.api.Assertions.assertNull;
+import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.protocol.DiagnosisReport.FindingView;
@@ -12,6 +11,7 @@ import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.OperationView;
+import io.etcdagent.protocol.client.AgentException;
 import io.etcdagent.testkit.AgentsSetup;
 import io.etcdagent.testkit.Await;
 import io.etcdagent.testkit.Commands;
@@ -147,12 +147,17 @@ final class AgentsRecoverCombinationsTest {
             Etcdctl etcdctl = new Etcdctl(agents.leader().endpoint());
             TestAgent stray = agents.followers().get(0);
             agents.makeClusterAnew(stray);
-            Await.until("it has a WAL", TIMEOUT, () -> Files.exists(stray.dataDirectory().resolve("member/wal")));
+            Await.until(
+                    "it has a WAL",
+                    TIMEOUT,
+                    () -> Files.exists(stray.dataDirectory().resolve("member/wal")));
             stray.endEtcd();
 
-            assertEquals("stray-member", stray.client().diagnosis().findings().get(0).id());
+            assertEquals(
+                    "stray-member", stray.client().diagnosis().findings().get(0).id());
             assertThrows(AgentException.class, () -> stray.order(RECOVER), "its writes are lost only on request");
-            OperationView recovered = stray.end(stray.order(RECOVER.withOverrides(List.of("data-unusable"))));
+            OperationView recovered =
+                    stray.end(stray.order(RECOVER.withReason("stray").withOverrides(List.of("data-unusable"))));
 
             assertEquals(OperationState.SUCCEEDED, recovered.state(), recovered.message());
             awaitVoters(etcdctl, 3);

@@ -28,7 +28,9 @@ public final class NextStartDiagnosis {
                 case UNKNOWN -> unchecked.add(finding.message());
                 // Any other advice ends in a start, which would be refused.
                 case HARMFUL -> {
-                    if (!dataDiagnosed || !ABOUT_DATA.contains(finding.kind())) {
+                    // If etcd has said why it has no data, that advice is more specific, and ends in no start.
+                    boolean explained = dataDiagnosed || (finding.kind() == Kind.NO_DATA && exitQuoted);
+                    if (!explained || !ABOUT_DATA.contains(finding.kind())) {
                         findings.add(0, view(finding));
                     }
                 }

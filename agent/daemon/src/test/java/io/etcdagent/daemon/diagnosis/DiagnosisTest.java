@@ -14,6 +14,8 @@ import io.etcdagent.daemon.cluster.RollbackDetector;
 import io.etcdagent.daemon.diagnosis.DiskEvidence.State;
 import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.etcd.MemberId;
+import io.etcdagent.daemon.preflight.PreflightFinding;
+import io.etcdagent.daemon.preflight.PreflightReport;
 import io.etcdagent.daemon.testing.SampleCluster;
 import io.etcdagent.daemon.unit.UnitState;
 import io.etcdagent.daemon.unit.UnitState.ActiveState;
@@ -255,6 +257,12 @@ final class DiagnosisTest {
 
         DiagnosisReport diagnosis = assertFound("data-dir-not-set", situation.setting("data-dir", ""));
 
+        assertEquals(
+                diagnosis,
+                NextStartDiagnosis.add(
+                        diagnosis,
+                        PreflightReport.of(
+                                new PreflightFinding(PreflightFinding.Kind.NO_DATA, "No data.", "Recover it"))));
         assertTrue(steps(diagnosis).contains("ETCD_DATA_DIR"));
         assertFalse(steps(diagnosis).matches("(?s).*(chown|ctl start).*"));
     }
