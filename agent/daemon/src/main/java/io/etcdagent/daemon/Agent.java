@@ -9,6 +9,7 @@ import io.etcdagent.daemon.api.OperationsApi;
 import io.etcdagent.daemon.api.RolloutsApi;
 import io.etcdagent.daemon.backup.BackupFiles;
 import io.etcdagent.daemon.backup.Backups;
+import io.etcdagent.daemon.checks.DiskSpaceReports;
 import io.etcdagent.daemon.checks.NodeMonitor;
 import io.etcdagent.daemon.cluster.ClusterProbe;
 import io.etcdagent.daemon.cluster.ClusterProbe.BootstrapPeers;
@@ -119,6 +120,7 @@ final class Agent implements AutoCloseable {
     private final PreflightMonitor preflightMonitor;
     private final SharedState shared;
     private final AgentRegistry registry;
+    private final DiskSpaceReports diskSpace;
     private final Operations operations;
     private final AutoRecovery autoRecovery;
     private final Rollouts rollouts;
@@ -221,6 +223,14 @@ final class Agent implements AutoCloseable {
         shared = new SharedState(cluster, config.keys(), CALL, config.healthInterval(), time);
         String since = time.now().truncatedTo(ChronoUnit.SECONDS).toString();
         registry = new AgentRegistry(shared, config.keys(), CALL, () -> registration(version, since), time);
+        diskSpace = new DiskSpaceReports(
+                shared,
+                config.keys(),
+                this::freeDiskSpace,
+                this::cluster,
+                registry::lease,
+                config.healthInterval(),
+                time);
 
         // What stops and starts this node's member.
         Preflight hostPreflight = platform.preflight(config);
@@ -256,7 +266,7 @@ final class Agent implements AutoCloseable {
                         otherClusters,
                         rollbacks::highWater,
                         config.keys().rebuild(),
-                        config.member().map(LocalMember::quotaBytes).orElse(OptionalLong.empty()),
+                        new Dependencies.Storage(this::quota, this::freeDiskSpace, diskSpace::reported),
                         config.keys().prefix() + "/space-check"),
                 config.verifyTime(),
                 config.stepTime(),
@@ -431,6 +441,22 @@ final class Agent implements AutoCloseable {
                         .map(found -> new DataDirectory(found.value(), known.walDirectory())));
     }
 
+    private OptionalLong freeDiskSpace() {
+        return DiskSpaceReports.measure(
+                config.member().map(member -> member.settings().dataDirectory().value()));
+    }
+
+    /** The quota of the running etcd, or else that in its settings as they are now. */
+    private OptionalLong quota() {
+        OptionalLong running = nodeMonitor.currentQuota();
+        return running.isPresent()
+                ? running
+                : platform.discover(config.unit(), state.path())
+                        .member()
+                        .map(LocalMember::quotaBytes)
+                        .orElse(OptionalLong.empty());
+    }
+
     /** Says in a sentence that the member at the local endpoint is not the one in etcd's settings; empty if it is. */
     private Optional<String> mismatch(Optional<Member> answering) {
         return config.member().flatMap(known -> answering.flatMap(known::mismatch));
@@ -486,6 +512,7 @@ final class Agent implements AutoCloseable {
         rollbacks.start(health::latestFull, shared, config.healthInterval());
         operations.start();
         registry.start();
+        diskSpace.start();
         rollouts.start();
         backups.start();
         autoRecovery.start();
@@ -535,6 +562,7 @@ final class Agent implements AutoCloseable {
         operations.close();
         // Closed after the operations, which may have to start etcd, because the disk of the backups can hang.
         backups.close();
+        diskSpace.close();
         registry.close();
         rollbacks.close();
         shared.close();

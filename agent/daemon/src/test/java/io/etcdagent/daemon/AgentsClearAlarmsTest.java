@@ -13,6 +13,7 @@ import io.etcdagent.daemon.etcd.LeaseId;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.RawStubs;
 import io.etcdagent.daemon.etcd.Transaction;
+import io.etcdagent.daemon.gates.DiskSpaceGate;
 import io.etcdagent.daemon.testing.TestConnections;
 import io.etcdagent.protocol.AlarmsView.AlarmView;
 import io.etcdagent.protocol.GateView;
@@ -118,6 +119,10 @@ final class AgentsClearAlarmsTest {
     }
 
     private void fill(IntFunction<Transaction> next) {
+        Await.until(
+                "all agents have reported their disk space",
+                SOON,
+                () -> etcdctl().keys(keys.prefix() + "/disk-space/").size() == 3);
         boolean full = false;
         for (int number = 0; !full; number++) {
             try {
@@ -280,5 +285,26 @@ final class AgentsClearAlarmsTest {
         assertEquals("NOSPACE", alarms().get(0).alarm());
         assertEquals(OperationState.SUCCEEDED, clear(agents.get(2)).state());
         assertEquals(List.of(), alarms());
+    }
+
+    /** An agent that restarts under the alarm cannot write its report again. */
+    @Test
+    @Tag("long")
+    void membersWithUnknownDiskSpaceAreDefragmentedOnlyByTheirOwnAgents() throws Exception {
+        fillWithHistory();
+        for (TestAgent agent : List.of(agents.get(1), agents.get(2))) {
+            agent.startAnew();
+            agent.awaitReady();
+        }
+
+        OperationView first = clear(agents.get(0));
+
+        assertEquals(OperationState.FAILED, first.state(), first.message());
+        assertEquals(
+                List.of(DiskSpaceGate.NAME, DiskSpaceGate.NAME),
+                first.gates().stream().map(GateView::name).toList());
+        assertTrue(connections.to(agents.get(1).endpoint()).status(SOON).dbSize() > QUOTA / 2);
+        assertEquals(1, clear(agents.get(1)).gates().size());
+        assertEquals(OperationState.SUCCEEDED, clear(agents.get(2)).state());
     }
 }

@@ -134,6 +134,17 @@ public final class NodeMonitor implements AutoCloseable {
                 time.nanos() - latest.map(NodeMeasurements::atNanos).orElse(beganNanos));
     }
 
+    /** The quota of the etcd that is running now, which an operator may just have raised. Asks etcd. */
+    public OptionalLong currentQuota() {
+        try {
+            OptionalDouble quota =
+                    EtcdMetrics.read(http, sources.metrics(), time.nanos()).quota();
+            return quota.isPresent() ? OptionalLong.of((long) quota.getAsDouble()) : OptionalLong.empty();
+        } catch (IOException e) {
+            return OptionalLong.empty();
+        }
+    }
+
     /** All checks that are turned on, as of now. */
     public List<CheckView> checks() {
         return new HealthChecks(thresholds, cluster.get(), latest, age(), time.now()).views();

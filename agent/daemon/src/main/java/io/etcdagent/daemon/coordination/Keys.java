@@ -55,6 +55,11 @@ public record Keys(String prefix) {
         return prefix + "/rebuild";
     }
 
+    /** The free disk space of a member, as its agent reports it. */
+    public String diskSpace(MemberId member) {
+        return prefix + "/disk-space/" + member.hex();
+    }
+
     /** The prefix of the keys about the cluster's backups. */
     public String backups() {
         return prefix + "/backup/";

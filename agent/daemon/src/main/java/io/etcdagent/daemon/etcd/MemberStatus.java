@@ -26,6 +26,8 @@ public record MemberStatus(
         long dbSizeInUse,
         List<String> errors) {
 
+    private static final long WAL_SEGMENT_BYTES = 64L << 20;
+
     /**
      * Converts the member's response. Up to 3.3 etcd reports no applied index. Its "raft index" is then that of the
      * last applied entry (EtcdServer.apply in server/etcdserver), not of the last committed one.
@@ -65,6 +67,15 @@ public record MemberStatus(
      */
     public Duration timeToReadAll() {
         return Duration.ofMinutes(2).plusSeconds(dbSize / (4L << 20));
+    }
+
+    /**
+     * The free disk space that a defragmentation needs: a second file with the pages in use, a tenth more because bbolt
+     * grows files in steps, and the next segment of the WAL. etcd 3.3 does not report the size in use.
+     */
+    public long spaceToDefragment() {
+        long inUse = dbSizeInUse > 0 ? dbSizeInUse : dbSize;
+        return inUse + inUse / 10 + WAL_SEGMENT_BYTES;
     }
 
     /**

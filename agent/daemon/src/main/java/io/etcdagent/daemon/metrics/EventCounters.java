@@ -3,8 +3,10 @@ package io.etcdagent.daemon.metrics;
 import io.etcdagent.daemon.checks.EtcdMetrics.Histogram;
 import io.etcdagent.daemon.checks.EtcdMetrics.Histogram.Bucket;
 import io.etcdagent.daemon.coordination.RestartLock;
+import io.etcdagent.daemon.gates.DiskSpaceGate;
 import io.etcdagent.daemon.gates.Gate;
 import io.etcdagent.daemon.gates.NospaceGates;
+import io.etcdagent.daemon.gates.PeerTlsGate;
 import io.etcdagent.daemon.gates.RebuildGates;
 import io.etcdagent.daemon.gates.RecoverGates;
 import io.etcdagent.daemon.gates.StopGates;
@@ -79,6 +81,8 @@ public final class EventCounters {
         }
         Stream.of(
                         Gate.names(StopGates.GATES),
+                        Set.of(PeerTlsGate.NAME),
+                        Set.of(DiskSpaceGate.NAME),
                         Gate.names(RecoverGates.GATES),
                         Gate.names(RebuildGates.GATES),
                         Gate.names(NospaceGates.GATES),

@@ -11,6 +11,7 @@ import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.etcd.EtcdConnection;
 import io.etcdagent.daemon.etcd.EtcdConnections;
 import io.etcdagent.daemon.etcd.EtcdFailover;
+import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.gates.ConfiguredMember;
 import io.etcdagent.daemon.preflight.PreflightReport;
 import io.etcdagent.daemon.time.Time;
@@ -67,7 +68,6 @@ public record Dependencies(
      * @param clusters other clusters that this node's peers serve
      * @param highWater how far a cluster got, as far as this agent knows
      * @param rebuildKey the key of the {@link RebuildRecord}
-     * @param quota of etcd's backend file, in bytes; empty if that is not known
      * @param scratchKey written and deleted to see whether a member accepts writes
      */
     public record Repairs(
@@ -79,12 +79,23 @@ public record Dependencies(
             OtherClusters clusters,
             Function<ClusterId, HighWater> highWater,
             String rebuildKey,
-            OptionalLong quota,
+            Storage storage,
             String scratchKey) {}
 
     EtcdStarter starter() {
         return new EtcdStarter(unit, preflight, journal);
     }
+    /**
+     * The limits on the backend files, in bytes and read at each call; each is empty if it is unknown.
+     *
+     * @param quota of this node's member; negative if it has none
+     * @param localFree on the disk of this node's member
+     * @param reportedFree on the disk of another member, according to its agent
+     */
+    public record Storage(
+            Supplier<OptionalLong> quota,
+            Supplier<OptionalLong> localFree,
+            Function<MemberId, OptionalLong> reportedFree) {}
 
     public GateCheck gates() {
         return new GateCheck(this);

@@ -8,9 +8,11 @@ import io.etcdagent.daemon.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.daemon.coordination.RestartLock;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.MemberStatus;
+import io.etcdagent.daemon.gates.DiskSpaceGate;
 import io.etcdagent.daemon.gates.Gate;
 import io.etcdagent.daemon.gates.NextStartGate;
 import io.etcdagent.daemon.gates.NospaceGates;
+import io.etcdagent.daemon.gates.PeerTlsGate;
 import io.etcdagent.daemon.gates.RebuildGates;
 import io.etcdagent.daemon.gates.RecoverGates;
 import io.etcdagent.daemon.gates.RecoverGates.FailureCause;
@@ -87,6 +89,9 @@ public record GateCheck(Dependencies deps) {
             case START, CLEAR_ALARM -> Set.of();
         };
         Set<String> soft = new TreeSet<>(before);
+        if (kind == OperationKind.DEFRAGMENT) {
+            soft.add(DiskSpaceGate.NAME);
+        }
         if (kind != OperationKind.STOP && kind != OperationKind.CLEAR_ALARM) {
             soft.addAll(StartGates.overridable());
         }
@@ -188,6 +193,10 @@ public record GateCheck(Dependencies deps) {
                 overrides(request)));
         if (request.kind() == OperationKind.RESTART || request.kind() == OperationKind.REBOOT_LOCK) {
             gates.add(NextStartGate.beforeRestart(deps.preflight().get()));
+            gates.add(PeerTlsGate.check(seen.cluster(), deps.unit().name()));
+        } else if (request.kind() == OperationKind.DEFRAGMENT) {
+            gates.add(DiskSpaceGate.forLocalMember(
+                    seen.cluster(), deps.repairs().storage().localFree().get(), overrides(request)));
         }
         return gates;
     }

@@ -9,6 +9,7 @@ import io.etcdagent.daemon.etcd.EtcdFailover;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.MemberStatus;
 import io.etcdagent.daemon.etcd.Transaction;
+import io.etcdagent.daemon.gates.DiskSpaceGate;
 import io.etcdagent.daemon.gates.Gate;
 import io.etcdagent.daemon.gates.NospaceGates;
 import io.etcdagent.daemon.time.Deadline;
@@ -18,6 +19,7 @@ import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.OperationView.BackendSpace;
 import io.etcdagent.protocol.Phase;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.HashSet;
 import java.util.List;
@@ -50,8 +52,14 @@ final class NospaceOperation extends Operation {
     private static final int FREE_PART = 10;
 
     private final EtcdFailover etcd = deps.repairs().etcd();
-    private final OptionalLong quota = deps.repairs().quota();
+    private final Dependencies.Storage storage = deps.repairs().storage();
     private final String scratchKey = deps.repairs().scratchKey();
+
+    /** The quota of this node's member, read when the operation begins; the others are assumed to have the same. */
+    private OptionalLong quota = OptionalLong.empty();
+
+    /** The failed disk space gates of the members that have to be defragmented, but were not. */
+    private final List<GateView> withoutRoom = new ArrayList<>();
 
     NospaceOperation(OperationRun run) {
         super(run);
@@ -65,6 +73,17 @@ final class NospaceOperation extends Operation {
             tellPlan(before);
             long compacted = compact();
             int defragmented = defragmentAll(compacted);
+            if (!withoutRoom.isEmpty()) {
+                return run.undo(NotStopped.failed(
+                        "the alarm stays: the history is compacted and " + defragmented
+                                + " members were defragmented, but "
+                                + withoutRoom.size() + " may lack the disk space. Make room as shown below, or "
+                                + raiseQuota(before.statuses()
+                                        .mapToLong(MemberStatus::dbSize)
+                                        .max()
+                                        .orElse(0)),
+                        withoutRoom));
+            }
             return disarm(lookBetween(defragmented), totalSize(before), compacted);
         } catch (NotStopped reason) {
             return run.undo(reason);
@@ -134,13 +153,17 @@ final class NospaceOperation extends Operation {
         } catch (EtcdException failure) {
             throw NotStopped.failed(failure.getMessage() + "; nothing was done");
         }
+        OptionalLong configured = storage.quota().get();
+        quota = configured.orElse(0) < 0 ? OptionalLong.of(Long.MAX_VALUE) : configured;
         List<MemberObservation> members = inOrder(cluster);
         run.say("plan: "
                 + cluster.alarms().stream()
                         .map(alarm -> alarm.kind() + " at " + cluster.label(alarm.member()))
                         .collect(Collectors.joining(", "))
                 + "; the quota is "
-                + (quota.isPresent() ? FileSize.of(quota.getAsLong()) : "not known")
+                + (configured.isEmpty()
+                        ? "not known"
+                        : configured.getAsLong() < 0 ? "off" : FileSize.of(configured.getAsLong()))
                 + "; the backend files: "
                 + members.stream().map(NospaceOperation::sizes).collect(Collectors.joining(", ")));
         run.say("plan: compact the history before revision " + compactTo(newest) + " (the newest is " + newest
@@ -149,7 +172,22 @@ final class NospaceOperation extends Operation {
         run.say("plan: defragment one member at a time, which does not answer meanwhile: "
                 + members.stream().map(seen -> seen.member().label()).collect(Collectors.joining(", then "))
                 + "; if the first file does not get well below the quota, the others are left as they are");
+        // Compaction lowers what a member needs, so the gate itself comes after it.
+        Gate.closedAmong(members.stream()
+                        .map(member -> diskSpace(member, cluster))
+                        .toList())
+                .forEach(gate ->
+                        run.say("plan: unless compaction changes it, one member is skipped: " + gate.evidence()));
         run.say("plan: disarm the alarms, and try a write at every member");
+    }
+
+    private GateView diskSpace(MemberObservation member, ClusterView cluster) {
+        MemberId id = member.member().id();
+        boolean isLocal = cluster.local().equals(Optional.of(id));
+        return DiskSpaceGate.underAlarm(
+                member,
+                isLocal,
+                isLocal ? storage.localFree().get() : storage.reportedFree().apply(id));
     }
 
     private static String sizes(MemberObservation seen) {
@@ -196,21 +234,26 @@ final class NospaceOperation extends Operation {
     /** @return how many members were defragmented */
     private int defragmentAll(long compacted) throws NotStopped, InterruptedException {
         run.begin(Phase.DEFRAGMENT, "defragmenting the members one at a time");
-        Set<MemberId> done = new HashSet<>();
+        Set<MemberId> visited = new HashSet<>();
+        int done = 0;
         while (true) {
             // The leader may change meanwhile, so the order is determined each time.
-            Optional<MemberObservation> next = inOrder(lookBetween(done.size())).stream()
-                    .filter(seen -> !done.contains(seen.member().id()))
+            Optional<MemberObservation> next = inOrder(lookBetween(done)).stream()
+                    .filter(seen -> !visited.contains(seen.member().id()))
                     .findFirst();
             if (next.isEmpty()) {
-                return done.size();
+                return done;
             }
-            defragment(next.get(), compacted, done.size());
-            done.add(next.get().member().id());
+            if (defragment(next.get(), compacted, done)) {
+                done++;
+            }
+            visited.add(next.get().member().id());
         }
     }
 
-    private void defragment(MemberObservation seen, long compacted, int done) throws NotStopped, InterruptedException {
+    /** Returns false if the member is skipped for lack of disk space. */
+    private boolean defragment(MemberObservation seen, long compacted, int done)
+            throws NotStopped, InterruptedException {
         String label = seen.member().label();
         EtcdConnection member = deps.connections().to(seen.endpoint().orElseThrow());
         MemberStatus status = seen.status().orElseThrow();
@@ -220,7 +263,14 @@ final class NospaceOperation extends Operation {
         try {
             awaitCompacted(member);
             // That can take minutes, and another member may have failed meanwhile.
-            lookBetween(done);
+            ClusterView cluster = lookBetween(done);
+            MemberObservation compactedMember = cluster.of(seen.member().id())
+                    .orElseThrow(() -> NotStopped.failed(label + " has left the cluster; try again"));
+            GateView diskSpace = diskSpace(compactedMember, cluster);
+            if (!diskSpace.passed()) {
+                skip(compactedMember, diskSpace);
+                return false;
+            }
             problem = DefragmentOperation.defragment(member, label, status, run);
             awaitAllHealthy(label, problem);
             after = member.status(CALL_TIMEOUT).dbSize();
@@ -234,6 +284,37 @@ final class NospaceOperation extends Operation {
         run.say(label + " is healthy again: its backend file went from " + FileSize.of(before) + " to "
                 + FileSize.of(after));
         refuseIfTooLittleWasFreed(label, before, after, compacted);
+        return true;
+    }
+
+    /**
+     * The other members are still defragmented. Each agent can measure its own disk, so repeating the command on the
+     * skipped members' hosts always makes progress.
+     */
+    private void skip(MemberObservation member, GateView diskSpace) {
+        MemberStatus status = member.status().orElseThrow();
+        boolean fits = quota.isPresent()
+                ? isWellBelow(status.dbSize(), quota.getAsLong())
+                : !isWellBelow(status.dbSizeInUse(), status.dbSize());
+        if (fits) {
+            run.say(member.member().label() + " is skipped: its backend file does not have to shrink");
+        } else {
+            run.say("skipped: " + diskSpace.evidence());
+            withoutRoom.add(diskSpace);
+        }
+    }
+
+    private static boolean isWellBelow(long size, long limit) {
+        return size <= limit - limit / FREE_PART;
+    }
+
+    /** The agents cannot restart members under the alarm, because the restart lock needs a new lease. */
+    private String raiseQuota(long backendSize) {
+        long suggested = 2 * Math.max(backendSize, quota.orElse(0));
+        return "raise the quota: set ETCD_QUOTA_BACKEND_BYTES=" + suggested
+                + " (quota-backend-bytes) in etcd's settings on every host; on one host at a time, run systemctl restart "
+                + deps.unit().name()
+                + " and wait until etcd-agentctl members shows all as healthy; then: etcd-agentctl alarms clear";
     }
 
     /**
@@ -278,14 +359,13 @@ final class NospaceOperation extends Operation {
     /** Defragmenting makes a member unavailable, so the others are left alone if the first one gained too little. */
     private void refuseIfTooLittleWasFreed(String label, long before, long after, long compacted) throws NotStopped {
         long limit = quota.orElse(before);
-        if (after > limit - limit / FREE_PART) {
+        if (!isWellBelow(after, limit)) {
             throw NotStopped.failed("the history before revision " + compacted + " is gone and " + label
                     + " was defragmented, but it still uses "
                     + FileSize.of(after) + " of " + FileSize.of(limit)
                     + ": no other member is defragmented. Delete keys that are not needed, which etcd allows"
                     + " despite the alarm (list them: etcdctl get --prefix --keys-only --limit 1000 PREFIX;"
-                    + " then: etcdctl del --prefix PREFIX), and try again; or set a larger quota on every node"
-                    + " (ETCD_QUOTA_BACKEND_BYTES) and restart the members one by one by hand");
+                    + " then: etcdctl del --prefix PREFIX), and try again. Or " + raiseQuota(after));
         }
     }
 
@@ -307,7 +387,7 @@ final class NospaceOperation extends Operation {
                 member.commit(Transaction.begin().delete(scratchKey), CALL_TIMEOUT);
             }
         } catch (EtcdException failure) {
-            throw NotStopped.failed("every member was defragmented, but not every member accepts writes: "
+            throw NotStopped.failed("the alarm was disarmed, but not every member accepts writes: "
                     + failure.getMessage() + "; see: etcd-agentctl alarms");
         }
         long after = totalSize(cluster);

@@ -95,6 +95,11 @@ abstract class Operation {
             return new NotStopped(Result.of(OperationState.FAILED, message));
         }
 
+        /** Something was done before these gates failed. */
+        static NotStopped failed(String message, List<GateView> closed) {
+            return new NotStopped(Result.of(OperationState.FAILED, message, List.copyOf(closed)));
+        }
+
         static NotStopped cancelled(OperationRun run) {
             return new NotStopped(Result.of(OperationState.CANCELLED, "cancelled on request; " + run.nothingDone()));
         }

@@ -142,7 +142,10 @@ record DependenciesBesideOneMember(EtcdConnections connections, URI endpoint, Du
                         otherClusters,
                         any -> HighWater.NONE,
                         "/etcd-agent/rebuild",
-                        OptionalLong.empty(),
+                        new Dependencies.Storage(
+                                OptionalLong::empty,
+                                () -> OptionalLong.of(Long.MAX_VALUE),
+                                member -> OptionalLong.empty()),
                         "/space-check"),
                 LONG,
                 LONG,

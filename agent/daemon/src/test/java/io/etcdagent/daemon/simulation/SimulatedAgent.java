@@ -175,7 +175,10 @@ final class SimulatedAgent {
                         otherClusters,
                         any -> HighWater.NONE,
                         "/etcd-agent/rebuild",
-                        OptionalLong.empty(),
+                        new Dependencies.Storage(
+                                OptionalLong::empty,
+                                () -> OptionalLong.of(Long.MAX_VALUE),
+                                member -> OptionalLong.empty()),
                         KEYS.prefix() + "/space-check"),
                 VERIFY_TIME,
                 STEP_TIME,

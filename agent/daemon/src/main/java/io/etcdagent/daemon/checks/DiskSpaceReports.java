@@ -1,0 +1,154 @@
+package io.etcdagent.daemon.checks;
+
+import io.avaje.jsonb.Json;
+import io.etcdagent.daemon.cluster.ClusterView;
+import io.etcdagent.daemon.coordination.CoordinationException;
+import io.etcdagent.daemon.coordination.Keys;
+import io.etcdagent.daemon.coordination.VersionedJson;
+import io.etcdagent.daemon.etcd.EtcdException;
+import io.etcdagent.daemon.etcd.EtcdFailover;
+import io.etcdagent.daemon.etcd.KeyValue;
+import io.etcdagent.daemon.etcd.LeaseId;
+import io.etcdagent.daemon.etcd.MemberId;
+import io.etcdagent.daemon.etcd.MemberStatus;
+import io.etcdagent.daemon.etcd.Transaction;
+import io.etcdagent.daemon.time.Loop;
+import io.etcdagent.daemon.time.Time;
+import java.io.File;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.Optional;
+import java.util.OptionalLong;
+import java.util.function.Supplier;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Tells the other agents how much disk space this node's member has, so that any of them can clear the alarm NOSPACE.
+ *
+ * <p>Under that alarm etcd rejects puts, but not deletes. So a report is written in advance, under the agent's lease,
+ * and deleted as soon as it is misleading and cannot be replaced. A report that exists can be relied on.
+ */
+public final class DiskSpaceReports implements AutoCloseable {
+
+    private static final Logger log = LoggerFactory.getLogger(DiskSpaceReports.class);
+    private static final Duration TIMEOUT = Duration.ofSeconds(5);
+
+    /** A report understates the free space by this fraction, so that it survives small changes. */
+    private static final int SLACK_DIVISOR = 16;
+
+    /** The value of a member's key. */
+    @Json
+    public record Report(long freeBytes) {}
+
+    private final EtcdFailover etcd;
+    private final Keys keys;
+    private final Supplier<OptionalLong> freeBytes;
+    private final Supplier<ClusterView> cluster;
+    private final Supplier<Optional<LeaseId>> lease;
+    private final Loop loop;
+
+    /**
+     * Makes no call to etcd before {@link #start}.
+     *
+     * @param freeBytes measures this node's disk
+     * @param lease the lease of this agent's registration
+     */
+    public DiskSpaceReports(
+            EtcdFailover etcd,
+            Keys keys,
+            Supplier<OptionalLong> freeBytes,
+            Supplier<ClusterView> cluster,
+            Supplier<Optional<LeaseId>> lease,
+            Duration interval,
+            Time time) {
+        this.etcd = etcd;
+        this.keys = keys;
+        this.freeBytes = freeBytes;
+        this.cluster = cluster;
+        this.lease = lease;
+        this.loop = new Loop(
+                "disk-space",
+                () -> {
+                    update();
+                    return interval;
+                },
+                time);
+    }
+
+    /** The space that etcd's user may still use beside the backend file; empty if that file is not found. */
+    public static OptionalLong measure(Optional<Path> dataDirectory) {
+        Optional<File> backend = dataDirectory
+                .map(directory -> directory.resolve("member/snap/db").toFile())
+                .filter(File::exists);
+        return backend.isPresent() ? OptionalLong.of(backend.get().getUsableSpace()) : OptionalLong.empty();
+    }
+
+    public void start() {
+        loop.start();
+    }
+
+    /** The free space that a member's agent vouches for; empty if there is no report, or it cannot be read. */
+    public OptionalLong reported(MemberId member) {
+        try {
+            return parse(etcd.get(keys.diskSpace(member), TIMEOUT));
+        } catch (EtcdException e) {
+            log.debug("Cannot read the free disk space of {}: {}", member.hex(), e.getMessage());
+            return OptionalLong.empty();
+        }
+    }
+
+    private static OptionalLong parse(Optional<KeyValue> entry) {
+        try {
+            return entry.isEmpty()
+                    ? OptionalLong.empty()
+                    : OptionalLong.of(VersionedJson.read(
+                                    entry.get().value(),
+                                    Report.class,
+                                    entry.get().key())
+                            .freeBytes());
+        } catch (CoordinationException e) {
+            log.debug("{}", e.getMessage());
+            return OptionalLong.empty();
+        }
+    }
+
+    /** Whether a report never lets a defragmentation start without room, nor greatly overstates a shortage. */
+    static boolean isAccurate(long reported, long free, long required) {
+        return reported >= required ? free >= required : free >= reported && free - free / 4 <= reported;
+    }
+
+    void update() {
+        ClusterView view = cluster.get();
+        MemberStatus status = view.local().flatMap(view::status).orElse(null);
+        LeaseId held = lease.get().orElse(null);
+        if (status == null || held == null) {
+            return;
+        }
+        String key = keys.diskSpace(status.memberId());
+        OptionalLong free = freeBytes.get();
+        try {
+            Optional<KeyValue> entry = etcd.get(key, TIMEOUT);
+            OptionalLong reported = parse(entry.filter(found -> found.lease() == held.value()));
+            if (free.isPresent()
+                    && reported.isPresent()
+                    && isAccurate(reported.getAsLong(), free.getAsLong(), status.spaceToDefragment())) {
+                return;
+            }
+            if (entry.isPresent()) {
+                etcd.commit(Transaction.begin().delete(key), TIMEOUT);
+            }
+            if (free.isPresent() && view.alarms().isEmpty()) {
+                Report report = new Report(free.getAsLong() - free.getAsLong() / SLACK_DIVISOR);
+                etcd.commit(Transaction.begin().put(key, VersionedJson.write(report), held), TIMEOUT);
+            }
+        } catch (EtcdException e) {
+            log.debug("Cannot report the free disk space: {}", e.getMessage());
+        }
+    }
+
+    @Override
+    public void close() {
+        loop.close();
+    }
+}

@@ -1,0 +1,26 @@
+package io.etcdagent.daemon.gates;
+
+import static io.etcdagent.daemon.gates.Gate.closed;
+import static io.etcdagent.daemon.gates.Gate.open;
+
+import io.etcdagent.daemon.cluster.ClusterView;
+import io.etcdagent.daemon.cluster.TlsAdvice;
+import io.etcdagent.protocol.GateView;
+import java.util.Set;
+
+/** The running peers would let this member back in: a restart ends connections that may have outlived their certificates. */
+public final class PeerTlsGate {
+
+    public static final String NAME = "peer-tls";
+
+    private PeerTlsGate() {}
+
+    /** @param unit the name of etcd's unit, for the remedy */
+    public static GateView check(ClusterView cluster, String unit) {
+        return TlsAdvice.forPeers(cluster)
+                .map(advice ->
+                        closed("This member could not rejoin after a restart. " + advice.cause(), advice.remedy(unit)))
+                .orElseGet(() -> open("No TLS handshake with a peer fails."))
+                .of(NAME, true, Set.of());
+    }
+}

@@ -1,0 +1,66 @@
+package io.etcdagent.daemon.gates;
+
+import static io.etcdagent.daemon.testing.SampleCluster.id;
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import io.etcdagent.daemon.cluster.ClusterView;
+import io.etcdagent.daemon.testing.SampleCluster;
+import io.etcdagent.protocol.FileSize;
+import io.etcdagent.protocol.GateView;
+import java.util.OptionalLong;
+import java.util.Set;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+
+class DiskSpaceGateTest {
+
+    private static final long MIB = 1L << 20;
+    private static final Set<String> OVERRIDE = Set.of(DiskSpaceGate.NAME);
+
+    @ParameterizedTest
+    @CsvSource({
+        // size, in use, free, passes
+        "41, 41, 12, false",
+        "1000, 100, 174, true",
+        "1000, 100, 173, false",
+        // etcd 3.3 reports no size in use
+        "1000, 0, 500, false"
+    })
+    void aKnownShortageCannotBeOverridden(long size, long inUse, long free, boolean passes) {
+        ClusterView cluster =
+                SampleCluster.of(3).backend(1, size * MIB, inUse * MIB).cluster();
+        OptionalLong freeBytes = OptionalLong.of(free * MIB);
+
+        assertEquals(
+                passes,
+                DiskSpaceGate.forLocalMember(cluster, freeBytes, OVERRIDE).passed());
+        assertEquals(
+                passes,
+                DiskSpaceGate.underAlarm(cluster.of(id(1)).orElseThrow(), false, freeBytes)
+                        .passed());
+    }
+
+    @Test
+    void theMissingAmountIsNamed() {
+        ClusterView cluster =
+                SampleCluster.of(3).backend(1, 100 * MIB, 100 * MIB).cluster();
+
+        GateView gate = DiskSpaceGate.forLocalMember(cluster, OptionalLong.of(74 * MIB), Set.of());
+
+        assertTrue(gate.evidence().contains(FileSize.of(100 * MIB)), gate::evidence);
+    }
+
+    @Test
+    void unknownSpaceFailsUnlessTheOperatorVouchesForIt() {
+        ClusterView cluster = SampleCluster.of(3).cluster();
+        OptionalLong unknown = OptionalLong.empty();
+
+        assertFalse(DiskSpaceGate.forLocalMember(cluster, unknown, Set.of()).passed());
+        assertTrue(DiskSpaceGate.forLocalMember(cluster, unknown, OVERRIDE).passed());
+        assertFalse(DiskSpaceGate.underAlarm(cluster.of(id(2)).orElseThrow(), false, unknown)
+                .passed());
+    }
+}
