@@ -238,6 +238,30 @@ paths:
               schema: { $ref: "#/components/schemas/LockView" }
         default: { $ref: "#/components/responses/Problem" }
 
+  /v1/rollback/accept:
+    post:
+      operationId: acceptRollback
+      x-role: operate
+      summary: Declare that the cluster, or a member, was restored on purpose
+      description: |
+        Ends the reports of lost writes and rolled-back members on all nodes, and aborts an active rollout. If the restored
+        cluster has a new ID, the agents beside its members move to it. Refused without a quorum, while two clusters are
+        live or the previous one could have a quorum, and if the members' data differs. Takes no query parameters.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: { $ref: "#/components/schemas/AcceptRollbackRequest" }
+            examples:
+              restored: { value: { reason: "restored last night's snapshot" } }
+      responses:
+        "200":
+          description: Accepted. The other agents follow within seconds.
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/AcceptedRollback" }
+        default: { $ref: "#/components/responses/Problem" }
+
   /v1/agents:
     get:
       operationId: agents
@@ -1281,6 +1305,26 @@ components:
         alarm: { type: string, description: "NOSPACE, CORRUPT, or the number of one that the agent does not know." }
         meaning: { type: string }
         next: { type: string, description: What to do next. }
+
+    AcceptRollbackRequest:
+      type: object
+      required: [reason]
+      additionalProperties: false
+      properties:
+        reason: { type: string, maxLength: 500, description: "Why, in one line, for the audit." }
+        force: { type: boolean, default: false, description: "Confirm that unreachable members of the previous cluster are down, and that data which cannot be compared is the same." }
+
+    AcceptedRollback:
+      type: object
+      required: [clusterId, revision, excluded]
+      properties:
+        clusterId: { type: string }
+        revision: { type: integer, format: int64, description: "The revision at which the members' data was compared." }
+        excluded:
+          type: array
+          description: The names of the members that did not respond. Their data is not accepted.
+          items: { type: string }
+        abortedRollout: { type: string, description: The ID of the rollout that was running or paused. }
 
     UnlockRequest:
       type: object

@@ -83,7 +83,7 @@ final class HealthCommands {
                 "List the members and whether each one responds",
                 "A member is rolled-back if its data is older than before, for example after an old disk image was"
                         + " restored. It may have lost confirmed writes. No other member is restarted until you replace"
-                        + " it: run diagnose and then recover on its host."
+                        + " it: run diagnose and then recover on its host. If the restore was intended, see accept-rollback."
             },
             footer = {"  etcd-agentctl members", "  etcd-agentctl members -o json | jq -r '.members[].id'"})
     static final class MembersCommand implements Subcommand {

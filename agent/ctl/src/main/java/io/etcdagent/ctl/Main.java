@@ -105,6 +105,7 @@ public final class Main {
         commands.put("defragment", OperationCommands.DefragmentCommand::new);
         commands.put("recover", OperationCommands.RecoverCommand::new);
         commands.put("rebuild", OperationCommands.RebuildCommand::new);
+        commands.put("accept-rollback", AcceptRollbackCommand::new);
         commands.put("cancel", OperationCommands.CancelCommand::new);
         commands.put("unlock", LockCommands.UnlockCommand::new);
         commands.put("reboot-lock", OperationCommands.RebootLockCommand::commandLine);

@@ -35,6 +35,7 @@ import static io.etcdagent.protocol.client.ScriptedAgent.json;
 import static io.etcdagent.protocol.client.ScriptedAgent.lines;
 import static io.etcdagent.protocol.client.ScriptedAgent.raw;
 
+import io.etcdagent.protocol.AcceptedRollback;
 import io.etcdagent.protocol.AgentsView;
 import io.etcdagent.protocol.AgentsView.AgentView;
 import io.etcdagent.protocol.AlarmsView;
@@ -251,6 +252,14 @@ final class ClusterScenes {
                                 json(new LockView(Samples.HOLDER, List.of(Samples.OPERATOR), Samples.DISRUPTION))),
                         scene("lock", json(FREE)),
                         scene("lock", NO_QUORUM),
+                        scene(
+                                "accept-rollback --reason restored",
+                                json(new AcceptedRollback("cdf8", 42, List.of(), null))),
+                        scene(
+                                "accept-rollback --reason restored --force",
+                                json(new AcceptedRollback("cdf8", 42, List.of("etcd-3"), "r-1"))),
+                        scene("accept-rollback --reason restored", conflict("Two clusters are live")),
+                        scene("accept-rollback"),
                         scene("unlock", json(STANDS)),
                         scene("unlock", json(new LockView(null, List.of(), Samples.DISRUPTION))),
                         scene("unlock", json(FREE)),

@@ -55,10 +55,12 @@ import io.etcdagent.daemon.operation.MemberData;
 import io.etcdagent.daemon.operation.OperationHistory;
 import io.etcdagent.daemon.operation.Operations;
 import io.etcdagent.daemon.operation.RestoredData;
+import io.etcdagent.daemon.operation.RollbackAcceptance;
 import io.etcdagent.daemon.operation.Unlock;
 import io.etcdagent.daemon.preflight.Preflight;
 import io.etcdagent.daemon.preflight.PreflightMonitor;
 import io.etcdagent.daemon.preflight.PreflightReport;
+import io.etcdagent.daemon.rollout.EndedRollouts;
 import io.etcdagent.daemon.rollout.RolloutStore;
 import io.etcdagent.daemon.rollout.Rollouts;
 import io.etcdagent.daemon.storage.AtomicFile;
@@ -113,6 +115,7 @@ final class Agent implements AutoCloseable {
     private final EtcdClient etcd;
     private final RollbackDetector rollbacks;
     private final UnitHistory unitHistory;
+    private final ClusterProbe probe;
     private final HealthMonitor health;
     private final OtherClusters otherClusters;
     private final NewConnectionProbe newConnections;
@@ -176,7 +179,7 @@ final class Agent implements AutoCloseable {
                 time);
         unitHistory = new UnitHistory(directory, identity, memberCache, BootId::read, journal::lastOperation, time);
         Duration staleAfter = config.healthInterval().multipliedBy(3);
-        ClusterProbe probe = new ClusterProbe(
+        probe = new ClusterProbe(
                 etcd.connections(),
                 config.endpoint(),
                 memberCache,
@@ -286,6 +289,7 @@ final class Agent implements AutoCloseable {
                 registry,
                 operations,
                 dependencies,
+                new EndedRollouts(Optional.of(new AtomicFile(directory.resolve("ended-rollouts")))),
                 platform.rolloutPatience());
 
         backups = new Backups(
@@ -343,6 +347,7 @@ final class Agent implements AutoCloseable {
                         cluster,
                         () -> cluster().members()),
                 new DataApi(new DataReader(etcd.throughLocal(), etcd::named)),
+                new RollbackAcceptance(dependencies, rollbacks, rollouts::abortActive)::accept,
                 backups::view,
                 backups::begin,
                 metrics::page);
@@ -396,6 +401,12 @@ final class Agent implements AutoCloseable {
 
     private ClusterView cluster() {
         return health.latest().cluster();
+    }
+
+    /** Moves this agent to a restored cluster with a new ID, once an operator has accepted that on any host. */
+    private ClusterView followRestore(ClusterView view) {
+        rollbacks.acceptedSuccessor(view).ifPresent(probe::moveTo);
+        return view;
     }
 
     /** This node's identity; empty until its member has answered once. */
@@ -504,7 +515,7 @@ final class Agent implements AutoCloseable {
         if (config.unit().child().isPresent() && operations.mayStartEtcd()) {
             startOwnChild();
         }
-        health.start((view, onDemand) -> otherClusters.annotate(view), newConnections);
+        health.start((view, onDemand) -> followRestore(otherClusters.annotate(view)), newConnections);
         otherClusters.start();
         nodeMonitor.start();
         preflightMonitor.start();

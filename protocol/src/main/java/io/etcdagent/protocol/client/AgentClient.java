@@ -1,5 +1,7 @@
 package io.etcdagent.protocol.client;
 
+import io.etcdagent.protocol.AcceptRollbackRequest;
+import io.etcdagent.protocol.AcceptedRollback;
 import io.etcdagent.protocol.AgentsView;
 import io.etcdagent.protocol.AlarmsView;
 import io.etcdagent.protocol.BackupRequest;
@@ -99,6 +101,11 @@ public final class AgentClient {
     /** Removes the disruption record. An {@link AgentProblem} says why, if the agent refuses. */
     public LockView unlock(UnlockRequest request) throws AgentException {
         return post(Routes.UNLOCK, request, Optional.empty(), LockView.class);
+    }
+
+    /** Declares that the cluster's present data is the intended one; needs a quorum. */
+    public AcceptedRollback acceptRollback(AcceptRollbackRequest request) throws AgentException {
+        return post(Routes.ACCEPT_ROLLBACK, request, Optional.empty(), AcceptedRollback.class);
     }
 
     /** The active alarms; needs a quorum. */

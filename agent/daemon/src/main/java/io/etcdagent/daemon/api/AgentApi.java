@@ -8,6 +8,7 @@ import io.etcdagent.daemon.http.Caller;
 import io.etcdagent.daemon.http.Response.Subscriber;
 import io.etcdagent.daemon.operation.IdempotencyKey;
 import io.etcdagent.daemon.operation.RequestRefused;
+import io.etcdagent.protocol.AcceptedRollback;
 import io.etcdagent.protocol.AgentsView;
 import io.etcdagent.protocol.AlarmsView;
 import io.etcdagent.protocol.BackupRequest;
@@ -48,9 +49,16 @@ public record AgentApi(
         Rollouts rollouts,
         Locks locks,
         Data data,
+        RollbackAcceptor acceptRollback,
         Supplier<BackupsView> backups,
         BackupStart beginBackup,
         Supplier<String> metrics) {
+
+    /** Declares that the cluster was restored on purpose. */
+    @FunctionalInterface
+    public interface RollbackAcceptor {
+        AcceptedRollback accept(String requestedBy, String reason, boolean force) throws RequestRefused;
+    }
 
     /** Starts a backup or a verification. */
     @FunctionalInterface

@@ -16,6 +16,8 @@ import io.etcdagent.daemon.http.Router.Endpoint;
 import io.etcdagent.daemon.http.Router.Method;
 import io.etcdagent.daemon.http.Router.Route;
 import io.etcdagent.daemon.operation.RequestRefused;
+import io.etcdagent.protocol.AcceptRollbackRequest;
+import io.etcdagent.protocol.AcceptedRollback;
 import io.etcdagent.protocol.BackupRequest;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.HealthReport.NodeHealth;
@@ -81,6 +83,7 @@ public final class AgentRoutes {
                         Method.POST,
                         Routes.UNLOCK,
                         request -> agent.locks().unlock(RequestReader.unlock(request), request.caller())),
+                change(Method.POST, Routes.ACCEPT_ROLLBACK, this::acceptRollback),
                 get(Routes.AGENTS, request -> agent.locks().agents()),
                 new Route(Method.POST, Routes.OPERATIONS, Role.OPERATE, Routes.JSON, this::startOperation),
                 get(
@@ -221,6 +224,16 @@ public final class AgentRoutes {
             return document(202, agent.beginBackup().begin(asked));
         } catch (RequestRefused refused) {
             throw OperationsApi.refusal(refused);
+        }
+    }
+
+    private AcceptedRollback acceptRollback(Request request) throws ApiException {
+        AcceptRollbackRequest body = RequestReader.acceptRollback(request);
+        try {
+            return agent.acceptRollback()
+                    .accept(request.caller().name(), RequestReader.reason(body.reason()), body.force());
+        } catch (RequestRefused e) {
+            throw OperationsApi.refusal(e);
         }
     }
 

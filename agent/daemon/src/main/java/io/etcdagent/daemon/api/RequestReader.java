@@ -4,6 +4,7 @@ import io.etcdagent.daemon.http.ApiException;
 import io.etcdagent.daemon.http.ProblemType;
 import io.etcdagent.daemon.http.Request;
 import io.etcdagent.daemon.operation.IdempotencyKey;
+import io.etcdagent.protocol.AcceptRollbackRequest;
 import io.etcdagent.protocol.BackupRequest;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
@@ -101,6 +102,13 @@ final class RequestReader {
         checkReason(unlock.reason());
         require(!unlock.reason().isBlank(), "\"reason\" must say why the record is removed.");
         return unlock;
+    }
+
+    static AcceptRollbackRequest acceptRollback(Request request) throws ApiException {
+        AcceptRollbackRequest body = read(request, AcceptRollbackRequest.class);
+        checkReason(body.reason());
+        require(!body.reason().isBlank(), "\"reason\" must say why the rollback is accepted.");
+        return body;
     }
 
     /**

@@ -260,6 +260,14 @@ public record ClusterView(
         return others + (servingVoters().isEmpty() ? 0 : 1) > 1;
     }
 
+    /** The cluster that answers at the local endpoint in place of the recorded one, if it is the only live cluster. */
+    public Optional<OtherCluster> replacement() {
+        return foreign.filter(any -> !isSplit())
+                .flatMap(local -> otherClusters.stream()
+                        .filter(other -> other.members().clusterId().equals(local.found()))
+                        .findFirst());
+    }
+
     /** The members whose client port fails the TLS handshake, in the order of the member list. */
     public Map<Member, TlsFailure> clientTlsFailures() {
         Map<Member, TlsFailure> failures = new LinkedHashMap<>();

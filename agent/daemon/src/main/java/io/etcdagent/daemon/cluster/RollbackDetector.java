@@ -3,6 +3,7 @@ package io.etcdagent.daemon.cluster;
 import io.avaje.jsonb.Json;
 import io.etcdagent.daemon.cluster.ClusterView.DataLoss;
 import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
+import io.etcdagent.daemon.cluster.ClusterView.OtherCluster;
 import io.etcdagent.daemon.coordination.CoordinationException;
 import io.etcdagent.daemon.coordination.VersionedJson;
 import io.etcdagent.daemon.etcd.ClusterId;
@@ -31,6 +32,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.OptionalLong;
 import java.util.TreeMap;
 import java.util.function.Predicate;
 import java.util.function.Supplier;
@@ -57,7 +59,7 @@ import org.slf4j.LoggerFactory;
  *
  * <p><b>The cluster has lost acknowledged writes</b> if a member, after a linearizable read, is behind the highest mark
  * that this agent has seen of any member: then no quorum has the committed data any more. Every agent reports that, and
- * none stops a member until people have decided what to do, stopped all agents, and removed the file and the keys.
+ * none stops a member until an operator accepts the loss ({@link Acceptance}).
  *
  * <p><b>What it cannot detect</b>: the loss of only the last {@value #STEP} entries, or of what was written in the last
  * three intervals (in the last minute, if the agent's file was lost as well); a rollback if etcd's log of its start is
@@ -159,7 +161,8 @@ public final class RollbackDetector implements AutoCloseable {
             return "has older data than before (rolled-back): its log had " + had.words() + " at " + had.at()
                     + ", but ended with " + has.words() + " when etcd started again, as the agent on " + foundOn
                     + " saw at " + has.at() + "; acknowledged writes may be missing, and it may have voted"
-                    + " twice; on its host: etcd-agentctl diagnose, then etcd-agentctl stop and etcd-agentctl recover";
+                    + " twice; on its host: etcd-agentctl diagnose, then etcd-agentctl stop and etcd-agentctl recover; or, if it was restored on purpose: "
+                    + ACCEPT;
         }
 
         /** The loss of the whole cluster, in a sentence. */
@@ -167,10 +170,27 @@ public final class RollbackDetector implements AutoCloseable {
             return "The cluster has lost acknowledged writes: it had " + had.words() + " at " + had.at()
                     + ", but only " + has.words() + " when the agent on " + foundOn + " read through a quorum at "
                     + has.at()
-                    + ". Several members have older data than before. No member is stopped until you decide what to"
-                    + " do; see LOST WRITES in: man etcd-agentctl";
+                    + ". No member is stopped meanwhile. Look for the writes in backups and on members that are down. To"
+                    + " continue without them, as after an intended restore: " + ACCEPT;
         }
     }
+
+    /**
+     * An operator's decision to continue with the present data. It voids the marks and findings from before it, and is
+     * stored in etcd under {@link #acceptanceKey}.
+     *
+     * @param generation grows with each acceptance, so that one which comes back with a snapshot accepts nothing
+     * @param previousClusterId the cluster to which the accepting agent belonged; a restore may have changed the ID
+     * @param members the members whose data was accepted
+     */
+    @Json
+    public record Acceptance(
+            long generation,
+            String clusterId,
+            String previousClusterId,
+            List<String> members,
+            String acceptedBy,
+            String reason) {}
 
     /**
      * What an agent remembers: on its disk in {@code high-water.json}, and for the other agents in etcd under {@code
@@ -190,6 +210,7 @@ public final class RollbackDetector implements AutoCloseable {
      * @param cluster how far the cluster got, as this agent saw it
      * @param rollbacks the members that were rolled back
      * @param lostWrites absent unless the cluster has lost writes
+     * @param acceptance the latest one that this agent has applied; absent if there is none
      */
     @Json
     public record Remembered(
@@ -199,9 +220,11 @@ public final class RollbackDetector implements AutoCloseable {
             Mark own,
             Mark cluster,
             List<Loss> rollbacks,
-            @Nullable Loss lostWrites) {
+            @Nullable Loss lostWrites,
+            @Nullable Acceptance acceptance) {
 
-        private static final Remembered NOTHING = new Remembered("", null, null, Mark.NONE, Mark.NONE, List.of(), null);
+        private static final Remembered NOTHING =
+                new Remembered("", null, null, Mark.NONE, Mark.NONE, List.of(), null, null);
     }
 
     /**
@@ -260,7 +283,7 @@ public final class RollbackDetector implements AutoCloseable {
     private final Time time;
     private Optional<Loop> loop = Optional.empty();
 
-    // Used only by the detector's thread. Invariant: "own" contains nothing from a run later than "run", and what etcd
+    // Guarded by this. Invariant: "own" contains nothing from a run later than "run", and what etcd
     // logged at the start of "run" was compared with the value that "own" had then.
     private String clusterId = "";
     private Optional<MemberId> member = Optional.empty();
@@ -269,6 +292,11 @@ public final class RollbackDetector implements AutoCloseable {
     private Mark cluster = Mark.NONE;
     private final Map<MemberId, Loss> rollbacks = new TreeMap<>();
     private Optional<Loss> lostWrites = Optional.empty();
+    private Optional<Acceptance> acceptance = Optional.empty();
+
+    /** When this process applied the acceptance, by the monotonic clock. Earlier checks may show the discarded data. */
+    private OptionalLong acceptedNanos = OptionalLong.empty();
+
     private Optional<HealthObservation> previous = Optional.empty();
     private Optional<HealthObservation> latest = Optional.empty();
     private Optional<Start> start = Optional.empty();
@@ -327,7 +355,86 @@ public final class RollbackDetector implements AutoCloseable {
         rollbacks.clear();
         rollbacks.putAll(found);
         lostWrites = Optional.ofNullable(before.lostWrites());
+        acceptance = Optional.ofNullable(before.acceptance());
         return before;
+    }
+
+    /** The key in etcd of the latest {@link Acceptance}. */
+    public String acceptanceKey() {
+        return keys + "accepted";
+    }
+
+    /** The generation of the latest acceptance that this agent has applied; 0 if there is none. Thread-safe. */
+    public long acceptedGeneration() {
+        return generation(known);
+    }
+
+    private static long generation(Remembered record) {
+        return record.acceptance() == null ? 0 : record.acceptance().generation();
+    }
+
+    /** Forgets what an operator has accepted, unless this agent has applied that or a later decision. Thread-safe. */
+    public synchronized void apply(Acceptance accepted) {
+        if (!accepted.clusterId().equals(clusterId) || accepted.generation() <= acceptedGeneration()) {
+            return;
+        }
+        log.warn("{} accepted the cluster's present data: {}", accepted.acceptedBy(), accepted.reason());
+        acceptance = Optional.of(accepted);
+        acceptedNanos = OptionalLong.of(time.nanos());
+        rollbacks.keySet().removeIf(this::isAccepted);
+        lostWrites = Optional.empty();
+        cluster = Mark.NONE;
+        if (member.filter(this::isAccepted).isPresent()) {
+            own = Mark.NONE;
+        }
+        previous = Optional.empty();
+        latest = Optional.empty();
+        marks = withOwn(Map.of());
+        save();
+    }
+
+    private boolean isAccepted(MemberId id) {
+        return acceptance
+                .filter(accepted -> accepted.members().contains(id.hex()))
+                .isPresent();
+    }
+
+    /**
+     * The cluster that answers at the local endpoint in place of this agent's, if an operator has accepted it as the
+     * successor on any of its hosts. Makes no call unless there is such a cluster, and no other. Thread-safe.
+     */
+    public Optional<MemberList> acceptedSuccessor(ClusterView view) {
+        OtherCluster successor = view.replacement().orElse(null);
+        if (successor == null) {
+            return Optional.empty();
+        }
+        try {
+            return connections
+                    .to(successor.endpoint())
+                    .get(acceptanceKey(), CALL)
+                    .flatMap(RollbackDetector::parseAcceptance)
+                    .filter(accepted -> accepted.clusterId()
+                                    .equals(successor.members().clusterId().hex())
+                            && accepted.previousClusterId()
+                                    .equals(view.foreign()
+                                            .orElseThrow()
+                                            .recorded()
+                                            .hex()))
+                    .map(accepted -> successor.members());
+        } catch (EtcdException e) {
+            log.debug("Cannot read {}: {}", acceptanceKey(), e.getMessage());
+            return Optional.empty();
+        }
+    }
+
+    /** Empty if the value is not understood. */
+    public static Optional<Acceptance> parseAcceptance(KeyValue entry) {
+        try {
+            return Optional.of(VersionedJson.read(entry.value(), Acceptance.class, entry.key()));
+        } catch (CoordinationException e) {
+            log.debug("{}", e.getMessage());
+            return Optional.empty();
+        }
     }
 
     /** The losses that this agent or another one has found. Needs no quorum. Thread-safe. */
@@ -381,9 +488,9 @@ public final class RollbackDetector implements AutoCloseable {
     }
 
     /** Evaluates a check, and exchanges the findings with the other agents. */
-    void look(HealthObservation now, EtcdFailover etcd) {
+    synchronized void look(HealthObservation now, EtcdFailover etcd) {
         MemberList list = now.cluster().members().orElse(null);
-        if (list == null) {
+        if (list == null || (acceptedNanos.isPresent() && now.cluster().atNanos() - acceptedNanos.getAsLong() < 0)) {
             return;
         }
         if (!latest.equals(Optional.of(now))) {
@@ -574,7 +681,12 @@ public final class RollbackDetector implements AutoCloseable {
         boolean mayWrite = member.isPresent();
         Map<MemberId, Mark> told = new HashMap<>();
         try {
-            for (KeyValue entry : etcd.list(keys, QUESTION)) {
+            Map<Boolean, List<KeyValue>> isAcceptance = etcd.list(keys, QUESTION).stream()
+                    .collect(Collectors.partitioningBy(entry -> entry.key().equals(acceptanceKey())));
+            isAcceptance
+                    .getOrDefault(true, List.of())
+                    .forEach(entry -> parseAcceptance(entry).ifPresent(this::apply));
+            for (KeyValue entry : isAcceptance.getOrDefault(false, List.of())) {
                 boolean ofOwn =
                         member.map(MemberId::hex).equals(Optional.of(entry.key().substring(keys.length())));
                 standing = ofOwn ? Optional.of(entry) : standing;
@@ -583,7 +695,8 @@ public final class RollbackDetector implements AutoCloseable {
                     Remembered record = VersionedJson.read(entry.value(), Remembered.class, "it");
                     if (list.find(id).isEmpty()) {
                         deleteRecord(entry, now, etcd);
-                    } else if (record.clusterId().equals(clusterId)) {
+                    } else if (record.clusterId().equals(clusterId)
+                            && !(isAccepted(id) && predatesAcceptance(record))) {
                         told.put(id, record.own());
                         learnFrom(id, record);
                         written = ofOwn ? Optional.of(record) : written;
@@ -625,13 +738,19 @@ public final class RollbackDetector implements AutoCloseable {
         record.rollbacks().stream()
                 .filter(loss -> loss.memberId().equals(id.hex()))
                 .forEach(loss -> rollbacks.putIfAbsent(id, loss));
-        lostWrites = lostWrites.or(() -> Optional.ofNullable(record.lostWrites()));
+        if (!predatesAcceptance(record)) {
+            lostWrites = lostWrites.or(() -> Optional.ofNullable(record.lostWrites()));
+        }
         if (member.equals(Optional.of(id)) && isFollowed()) {
             if (!run.equals(Optional.ofNullable(record.run()))) {
                 compareStart(record.own());
             }
             own = own.and(record.own());
         }
+    }
+
+    private boolean predatesAcceptance(Remembered record) {
+        return generation(record) < acceptedGeneration();
     }
 
     /** Whether the start of the newest run has been evaluated, as far as possible. */
@@ -645,8 +764,9 @@ public final class RollbackDetector implements AutoCloseable {
      */
     private void publish(Remembered before, Optional<KeyValue> standing, EtcdFailover etcd) throws EtcdException {
         Remembered now = isFollowed() ? remembered(run.orElse(null), own) : remembered(before.run(), before.own());
-        boolean evidence =
-                !now.rollbacks().equals(before.rollbacks()) || !Objects.equals(now.lostWrites(), before.lostWrites());
+        boolean evidence = !now.rollbacks().equals(before.rollbacks())
+                || !Objects.equals(now.lostWrites(), before.lostWrites())
+                || generation(now) > generation(before);
         boolean grown = !Objects.equals(now.run(), before.run())
                 || now.own().term() != before.own().term()
                 || now.own().index() - before.own().index() >= STEP;
@@ -669,7 +789,8 @@ public final class RollbackDetector implements AutoCloseable {
                 ofOwn,
                 cluster,
                 List.copyOf(rollbacks.values()),
-                lostWrites.orElse(null));
+                lostWrites.orElse(null),
+                acceptance.orElse(null));
     }
 
     /** Saves at every check, so that nothing remains to be written when the agent ends: its disk may hang. */

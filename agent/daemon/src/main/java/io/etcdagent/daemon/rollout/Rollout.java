@@ -275,7 +275,7 @@ public record Rollout(
         return standing(RolloutState.PAUSED, message, null, pause, view.members());
     }
 
-    private Rollout ended(RolloutState end, String message, String now) {
+    Rollout ended(RolloutState end, String message, String now) {
         return standing(end, message, now, null, view.members());
     }
 

@@ -55,6 +55,9 @@ public final class Rollouts implements AutoCloseable {
     /** Used by the loop's thread. */
     private final RolloutWorker worker;
 
+    /** Used by the loop's thread. */
+    private final EndedRollouts ended;
+
     private final Supplier<Optional<LocalNode>> node;
     private final Time time;
     private final Loop loop;
@@ -72,7 +75,13 @@ public final class Rollouts implements AutoCloseable {
      * @param patience how long a member waits for a closed gate when its turn has come
      */
     public Rollouts(
-            RolloutStore store, AgentRegistry registry, Operations operations, Dependencies deps, Duration patience) {
+            RolloutStore store,
+            AgentRegistry registry,
+            Operations operations,
+            Dependencies deps,
+            EndedRollouts ended,
+            Duration patience) {
+        this.ended = ended;
         this.store = store;
         this.node = deps.node();
         this.time = deps.time();
@@ -132,6 +141,24 @@ public final class Rollouts implements AutoCloseable {
         throw new RequestRefused(Why.CONFLICT, "others keep changing the rollout at the same time; try again");
     }
 
+    /** Aborts this cluster's rollout if it is running or paused, and returns its ID. */
+    public Optional<String> abortActive(String by, String reason) throws RequestRefused {
+        Optional<String> id;
+        try {
+            id = read().filter(Rollouts::isActive).map(RolloutView::id);
+        } catch (CoordinationException e) {
+            throw new RequestRefused(Why.NOT_READY, e.getMessage());
+        }
+        if (id.isPresent()) {
+            change(id, Optional.empty(), RolloutState.ABORTED, by, reason);
+        }
+        return id;
+    }
+
+    private static boolean isActive(RolloutView rollout) {
+        return rollout.state() == RolloutState.RUNNING || rollout.state() == RolloutState.PAUSED;
+    }
+
     private Rollout current(Optional<String> meant) throws RequestRefused, CoordinationException {
         Rollout seen = store.current()
                 .orElseThrow(() -> new RequestRefused(Why.NOT_FOUND, "this cluster has never had a rollout"));
@@ -161,8 +188,7 @@ public final class Rollouts implements AutoCloseable {
 
     /** The rollout that is running or paused, as it was last seen. */
     public Optional<RolloutView> active() {
-        return latest().filter(
-                        rollout -> rollout.state() == RolloutState.RUNNING || rollout.state() == RolloutState.PAUSED);
+        return latest().filter(Rollouts::isActive);
     }
 
     /** Why this agent cannot understand the newest rollout, and so ignores it; empty if it can. */
@@ -271,6 +297,15 @@ public final class Rollouts implements AutoCloseable {
         Rollout seen = current.get();
         if (local.isPresent() && !seen.isOf(local.get().cluster())) {
             tell(seen.foreign(local.get().cluster()));
+            return;
+        }
+        if (!seen.active()) {
+            ended.add(seen.id());
+        } else if (ended.contains(seen.id())) {
+            store.write(seen.ended(
+                    RolloutState.ABORTED,
+                    "it had already ended, and came back with a restored snapshot",
+                    time.timestamp()));
             return;
         }
         Optional<MemberId> leader = seen.view().atRest() ? Optional.empty() : store.leader();

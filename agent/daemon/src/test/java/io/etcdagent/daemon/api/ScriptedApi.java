@@ -9,6 +9,7 @@ import io.etcdagent.daemon.http.ProblemType;
 import io.etcdagent.daemon.http.Response;
 import io.etcdagent.daemon.http.Router.Route;
 import io.etcdagent.daemon.operation.IdempotencyKey;
+import io.etcdagent.protocol.AcceptedRollback;
 import io.etcdagent.protocol.AgentsView;
 import io.etcdagent.protocol.AlarmsView;
 import io.etcdagent.protocol.DiagnosisReport;
@@ -106,7 +107,15 @@ public final class ScriptedApi
     /** The routes of the agent, which call this fake. */
     public List<Route> routes() {
         AgentApi api = new AgentApi(
-                this, this, this, this, this, () -> Samples.BACKUPS, request -> Samples.BACKUPS, () -> Samples.METRICS);
+                this,
+                this,
+                this,
+                this,
+                this,
+                (by, reason, force) -> new AcceptedRollback("cdf818194e3a8c32", 42, List.of("etcd-3"), "r-1"),
+                () -> Samples.BACKUPS,
+                request -> Samples.BACKUPS,
+                () -> Samples.METRICS);
         return new AgentRoutes(api).routes();
     }
 

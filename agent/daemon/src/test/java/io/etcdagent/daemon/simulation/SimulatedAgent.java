@@ -32,6 +32,7 @@ import io.etcdagent.daemon.operation.MemberData;
 import io.etcdagent.daemon.operation.OperationHistory;
 import io.etcdagent.daemon.operation.Operations;
 import io.etcdagent.daemon.operation.RestoredData;
+import io.etcdagent.daemon.rollout.EndedRollouts;
 import io.etcdagent.daemon.rollout.RolloutStore;
 import io.etcdagent.daemon.rollout.Rollouts;
 import io.etcdagent.daemon.time.Time;
@@ -186,7 +187,12 @@ final class SimulatedAgent {
         operations = new Operations(
                 dependencies, new OperationHistory(NO_DIRECTORY, new ClocksOnly(time)), kind -> event -> {});
         rollouts = new Rollouts(
-                new RolloutStore(cluster, shared, KEYS, CALL), registry, operations, dependencies, Rollouts.PATIENCE);
+                new RolloutStore(cluster, shared, KEYS, CALL),
+                registry,
+                operations,
+                dependencies,
+                new EndedRollouts(Optional.empty()),
+                Rollouts.PATIENCE);
     }
 
     /** As {@code Agent.start} does. */

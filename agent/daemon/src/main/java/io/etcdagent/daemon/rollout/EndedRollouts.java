@@ -1,0 +1,53 @@
+package io.etcdagent.daemon.rollout;
+
+import io.etcdagent.daemon.storage.AtomicFile;
+import java.io.IOException;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Optional;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * The IDs of the rollouts that this agent has seen end. They are kept outside etcd, because restoring a snapshot brings
+ * a rollout back in the state that it had then. Not thread-safe.
+ */
+public final class EndedRollouts {
+
+    private static final Logger log = LoggerFactory.getLogger(EndedRollouts.class);
+    private static final int MAX_IDS = 100;
+
+    private final Optional<AtomicFile> file;
+    private final List<String> ids = new ArrayList<>();
+
+    /** @param file has one ID per line; without it they are only kept in memory */
+    public EndedRollouts(Optional<AtomicFile> file) {
+        this.file = file;
+        try {
+            if (file.isPresent()) {
+                file.get().read().ifPresent(text -> ids.addAll(text.lines().toList()));
+            }
+        } catch (IOException e) {
+            log.warn("Cannot read which rollouts have ended: {}", e.toString());
+        }
+    }
+
+    boolean contains(String id) {
+        return ids.contains(id);
+    }
+
+    void add(String id) {
+        if (contains(id)) {
+            return;
+        }
+        ids.add(id);
+        ids.subList(0, Math.max(0, ids.size() - MAX_IDS)).clear();
+        try {
+            if (file.isPresent()) {
+                file.get().write(String.join("\n", ids));
+            }
+        } catch (IOException e) {
+            log.warn("Cannot record that rollout {} has ended: {}", id, e.toString());
+        }
+    }
+}
