@@ -108,7 +108,7 @@ public final class DisruptionRecord {
             return Optional.empty();
         }
         KeyValue key = found.get();
-        Disruption disruption = VersionedJson.read(key.value(), Disruption.class, what);
+        Disruption disruption = VersionedJson.readStrictly(key.value(), Disruption.class, what);
         return Optional.of(new Standing(disruption, key.createRevision(), key.modRevision()));
     }
 

@@ -4,6 +4,7 @@ import io.avaje.jsonb.Json;
 import io.etcdagent.protocol.json.MalformedMessage;
 import io.etcdagent.protocol.json.Messages;
 import java.nio.charset.StandardCharsets;
+import java.util.regex.Pattern;
 
 /**
  * The format of what agents save for other agents, or for themselves after a restart: JSON that begins with a
@@ -13,6 +14,8 @@ public final class VersionedJson {
 
     /** The version of every kind of value. */
     private static final int VERSION = 1;
+
+    private static final Pattern VERSION_FIELD = Pattern.compile("\"version\"\\s*:\\s*\\d+\\s*,");
 
     /** Reads the version before anything else. Not an {@code int}, which would be 0 if the field were missing. */
     @Json
@@ -45,6 +48,24 @@ public final class VersionedJson {
         } catch (MalformedMessage malformed) {
             throw new CoordinationException.NotUnderstood(
                     where + " does not contain what etcd-agent writes there: " + malformed.getMessage(), malformed);
+        }
+    }
+
+    /**
+     * Reads a value that this agent acts on, or writes back. An unknown field may be a restriction that a newer agent
+     * has added, so it makes the value one that is not understood.
+     */
+    public static <T extends Record> T readStrictly(String json, Class<T> type, String where)
+            throws CoordinationException {
+        read(json, type, where);
+        try {
+            return Messages.readStrictly(
+                    VERSION_FIELD.matcher(json).replaceFirst("").getBytes(StandardCharsets.UTF_8), type);
+        } catch (MalformedMessage e) {
+            throw new CoordinationException.NotUnderstood(
+                    where + " has a field that this agent does not know (" + e.getMessage()
+                            + "); it was written by a newer etcd-agent: upgrade the agent on this node",
+                    e);
         }
     }
 }

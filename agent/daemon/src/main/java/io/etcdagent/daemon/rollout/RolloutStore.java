@@ -83,8 +83,8 @@ public final class RolloutStore {
             return Optional.empty();
         }
         KeyValue key = found.get();
-        return Optional.of(
-                VersionedJson.read(key.value(), Rollout.class, key.key()).at(key.modRevision()));
+        return Optional.of(VersionedJson.readStrictly(key.value(), Rollout.class, key.key())
+                .at(key.modRevision()));
     }
 
     /** The last rollouts, newest first, without those that cannot be understood. */

@@ -20,6 +20,10 @@ class VersionedJsonTest {
         String more = VersionedJson.write(written).replaceFirst("\\{", "{\"colour\":[\"red\",{}],");
 
         assertEquals(written, VersionedJson.read(more, Disruption.class, "/x"));
+        assertEquals(written, VersionedJson.readStrictly(VersionedJson.write(written), Disruption.class, "/x"));
+        assertThrows(
+                CoordinationException.NotUnderstood.class,
+                () -> VersionedJson.readStrictly(more, Disruption.class, "/x"));
     }
 
     @ParameterizedTest
