@@ -72,7 +72,7 @@ final class HealthCommands {
             lines.addAll(onPurpose(report.disruption(), report.rollout()));
             lines.add("");
             lines.addAll(members(report.members()));
-            lines.addAll(detail ? allChecks(report.checks()) : warnings(report.checks()));
+            lines.addAll(detail ? allChecks(report.checks()) : warnings(notAmongReasons(report)));
             return lines;
         }
     }
@@ -279,6 +279,13 @@ final class HealthCommands {
             case UNSTARTED -> Colour.WARN;
             case UNHEALTHY, UNREACHABLE, ROLLED_BACK -> Colour.BAD;
         };
+    }
+
+    /** The checks, without the critical ones that the verdicts' reasons already quote. */
+    private static List<CheckView> notAmongReasons(HealthReport report) {
+        return report.checks().stream()
+                .filter(check -> report.node().reasons().stream().noneMatch(reason -> reason.startsWith(check.found())))
+                .toList();
     }
 
     /** The checks that warn, and what to do; empty if there are none. A check without a result is not a warning. */

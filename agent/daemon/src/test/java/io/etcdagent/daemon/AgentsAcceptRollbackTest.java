@@ -3,8 +3,8 @@ package io.etcdagent.daemon;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 
+import io.etcdagent.daemon.cluster.RollbackDetector;
 import io.etcdagent.protocol.AcceptRollbackRequest;
-import io.etcdagent.protocol.HealthReport.MemberVerdict;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.RolloutRequest;
@@ -34,7 +34,7 @@ import org.junit.jupiter.api.io.TempDir;
 @Tag("long")
 final class AgentsAcceptRollbackTest {
 
-    private static final Duration TIMEOUT = Duration.ofSeconds(90);
+    private static final Duration TIMEOUT = Duration.ofSeconds(30);
     private static final AcceptRollbackRequest ACCEPT = new AcceptRollbackRequest("restored", false);
 
     @TempDir
@@ -81,9 +81,8 @@ final class AgentsAcceptRollbackTest {
                     TIMEOUT,
                     () -> agent.client().freshHealth(),
                     report -> report.cluster().verdict() == Verdict.DEGRADED
-                            && report.members().stream()
-                                    .allMatch(member ->
-                                            member.verdict() == MemberVerdict.ROLLED_BACK && member.raftIndex() > 0));
+                            && report.members().stream().allMatch(member -> member.raftIndex() > 0)
+                            && report.cluster().reasons().get(0).contains(RollbackDetector.ACCEPT));
         }
     }
 

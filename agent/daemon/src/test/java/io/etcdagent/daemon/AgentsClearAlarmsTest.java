@@ -33,12 +33,18 @@ import io.etcdagent.testkit.FaultPoints;
 import io.etcdagent.testkit.TestAgent;
 import io.etcdagent.testkit.TestAgents;
 import io.etcdagent.testkit.Workload;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.StandardOpenOption;
+import java.nio.file.attribute.BasicFileAttributes;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.concurrent.TimeUnit;
 import java.util.function.IntFunction;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
@@ -304,7 +310,45 @@ final class AgentsClearAlarmsTest {
                 List.of(DiskSpaceGate.NAME, DiskSpaceGate.NAME),
                 first.gates().stream().map(GateView::name).toList());
         assertTrue(connections.to(agents.get(1).endpoint()).status(SOON).dbSize() > QUOTA / 2);
+        Object rewritten = backendFile(agents.get(0));
         assertEquals(1, clear(agents.get(1)).gates().size());
+        assertEquals(rewritten, backendFile(agents.get(0)), "a defragmented member is left alone");
         assertEquals(OperationState.SUCCEEDED, clear(agents.get(2)).state());
+    }
+
+    /** A defragmentation replaces the file. */
+    private static Object backendFile(TestAgent agent) throws IOException {
+        return Files.readAttributes(agent.dataDirectory().resolve("member/snap/db"), BasicFileAttributes.class)
+                .fileKey();
+    }
+
+    @Test
+    @Tag("long")
+    void aQuotaThatIsRaisedUnderTheAlarmCounts() throws Exception {
+        try (TestAgents single = TestAgents.start(AgentsSetup.of(1)
+                .withEtcd(Map.of("ETCD_QUOTA_BACKEND_BYTES", Long.toString(QUOTA)))
+                .embedded(AgentInThisProcess::start))) {
+            TestAgent agent = single.get(0);
+            EtcdConnection member = connections.to(agent.endpoint());
+            assertThrows(EtcdException.class, () -> {
+                for (int i = 0; i < 10_000; i++) {
+                    member.commit(Transaction.begin().put("/live/" + i, SMALL_VALUE), SOON);
+                }
+            });
+            Await.until("the alarm is active", SOON, () -> !member.alarms(SOON).isEmpty());
+            OperationView failed = clear(agent);
+            Matcher setting = Pattern.compile("ETCD_QUOTA_BACKEND_BYTES=\\d+").matcher(failed.message());
+            assertTrue(setting.find(), failed.message());
+
+            Files.writeString(
+                    agent.stateDirectory().resolveSibling("etcd.env"),
+                    setting.group() + "\n",
+                    StandardOpenOption.APPEND);
+            agent.endEtcd();
+            agent.carryOut(OperationKind.START);
+
+            assertEquals(OperationState.SUCCEEDED, clear(agent).state());
+            member.commit(Transaction.begin().put("/more", VALUE), SOON);
+        }
     }
 }

@@ -430,7 +430,7 @@ public final class RollbackDetector implements AutoCloseable {
     /** Empty if the value is not understood. */
     public static Optional<Acceptance> parseAcceptance(KeyValue entry) {
         try {
-            return Optional.of(VersionedJson.read(entry.value(), Acceptance.class, entry.key()));
+            return Optional.of(VersionedJson.readStrictly(entry.value(), Acceptance.class, entry.key()));
         } catch (CoordinationException e) {
             log.debug("{}", e.getMessage());
             return Optional.empty();

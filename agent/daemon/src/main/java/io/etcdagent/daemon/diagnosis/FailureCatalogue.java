@@ -16,6 +16,8 @@ import static io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice.DOES_NOT_HELP
 import static io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice.HUMAN;
 import static io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice.MENDS;
 
+import io.etcdagent.daemon.cluster.RollbackDetector;
+import io.etcdagent.daemon.cluster.TlsAdvice;
 import io.etcdagent.daemon.diagnosis.Failure.Draft;
 import io.etcdagent.daemon.diagnosis.Failure.Severity;
 import java.util.List;
@@ -42,6 +44,8 @@ final class FailureCatalogue {
     private static final String SETTINGS_ARE_THE_CAUSE =
             "Do not wipe or replace the member: its settings are the cause.";
     private static final String DATA_IS_FINE = "Do not wipe or replace the member: its data is fine.";
+    private static final String ACCEPT_RESTORE =
+            "If the restore was intended, and the restored members are running: " + RollbackDetector.ACCEPT;
     private static final String KEEP_TLS = "Do not turn off TLS or replace members because of this.";
 
     static final List<Failure> ALL = List.of(
@@ -160,6 +164,7 @@ final class FailureCatalogue {
                     .because("Its log ends before an entry that it had acknowledged. The usual causes are a restored"
                             + " disk snapshot or backup, or a log that was cut off or not synced.")
                     .next("If the host or its disk was restored: do not restore a second member the same way.")
+                    .next(ACCEPT_RESTORE)
                     .avoid(NO_FORCE, MENDS),
             failure("log-and-state-differ", FATAL)
                     .logs("state\\.commit \\d+ is out of range \\[", "cannot use none as id")
@@ -391,6 +396,22 @@ final class FailureCatalogue {
                     .next("Are they up, and is no firewall in the way? On their hosts: etcd-agentctl health")
                     .next("From here: curl -k https://PEER:2380/members, and the log: {log}")
                     .avoid("Do not create a new cluster: leave ETCD_INITIAL_CLUSTER_STATE at existing.", DOES_NOT_HELP),
+            failure("two-clusters", BLOCKING)
+                    .provenBy(ClusterEvidence::twoClusters)
+                    .unless(DiskEvidence::stray)
+                    .means("Clients may write to either of two clusters, and their data diverges.")
+                    .next(ClusterEvidence::keepOneCluster)
+                    .avoid("Do not restart members until only one cluster is left.", HUMAN),
+            failure("lost-writes", BLOCKING)
+                    .provenBy(ClusterEvidence::lostWrites)
+                    .means("The cluster has older data than it had acknowledged.")
+                    .next(ACCEPT_RESTORE)
+                    .avoid("Do not wipe a member that is down: it may have the last copy of those writes.", HUMAN),
+            failure("ca-not-reloaded", BLOCKING)
+                    .provenBy(ClusterEvidence::staleCa)
+                    .means("The running etcd trusts another CA than the one on disk.")
+                    .next(ClusterEvidence::reloadCa)
+                    .avoid("Do not restart only one member: the others would reject it.", DOES_NOT_HELP),
             failure("cluster-id-mismatch", BLOCKING)
                     .logs("request cluster ID mismatch")
                     .logs("request sent was ignored .*cluster ID mismatch")
@@ -434,14 +455,17 @@ final class FailureCatalogue {
                     .means("A certificate has expired, or is not valid yet.")
                     .next("See which, on each host ({settings}): openssl x509 -in FILE -noout -dates; date")
                     .next("Renew it. etcd loads a renewed certificate at the next connection, without a restart.")
+                    .next(
+                            "If the CA itself has expired, replace all files, then on all hosts at once: systemctl restart {unit}")
                     .avoid(KEEP_TLS, DOES_NOT_HELP),
             failure("certificate-authority", BLOCKING)
                     .logs("certificate signed by unknown authority", "tls: unknown certificate authority")
                     .needs(Evidence::anyRunningMemberNotServing)
+                    .unless(ClusterEvidence::staleCa)
                     .means("A certificate was issued by a CA that the other side does not trust.")
                     .because("etcd keeps using its trusted CA file as it was when etcd started.")
                     .next("Compare on each host ({settings}): openssl verify -CAfile TRUSTED-CA CERT")
-                    .next("If the trusted file was changed, etcd has to be restarted: etcd-agentctl rolling-restart")
+                    .next("If the CA was replaced, put back the previous files on all hosts. " + TlsAdvice.ROTATE_CA)
                     .avoid(KEEP_TLS, DOES_NOT_HELP),
             failure("certificate-names", BLOCKING)
                     .logs("x509: certificate is valid for .*, not ")
@@ -457,6 +481,7 @@ final class FailureCatalogue {
                     .logs("remote error: tls: ")
                     .logs("tls: first record does not look like a TLS handshake")
                     .needs(Evidence::anyRunningMemberNotServing)
+                    .unless(ClusterEvidence::staleCa)
                     .means("TLS connections between members, or of clients, fail.")
                     .because("One side refuses the other's certificate; its own log has the reason.")
                     .next("Read the others' logs, and check the dates of all certificates: openssl x509 -in FILE"
@@ -477,6 +502,7 @@ final class FailureCatalogue {
                             DOES_NOT_HELP),
             failure("quorum-unknown", BLOCKING)
                     .provenBy(Evidence::quorumUnknown)
+                    .unless(ClusterEvidence::staleCa)
                     .means("Cannot determine whether the cluster has a quorum: no voter serves this agent.")
                     .because("A member that rejects this agent, or that it cannot reach, may still serve clients.")
                     .next("If members reject this agent, check its certificate and login: etcd-agent --check-config")

@@ -251,7 +251,7 @@ final class NospaceOperation extends Operation {
         }
     }
 
-    /** Returns false if the member is skipped for lack of disk space. */
+    /** Returns false if the member is skipped. */
     private boolean defragment(MemberObservation seen, long compacted, int done)
             throws NotStopped, InterruptedException {
         String label = seen.member().label();
@@ -267,8 +267,7 @@ final class NospaceOperation extends Operation {
             MemberObservation compactedMember = cluster.of(seen.member().id())
                     .orElseThrow(() -> NotStopped.failed(label + " has left the cluster; try again"));
             GateView diskSpace = diskSpace(compactedMember, cluster);
-            if (!diskSpace.passed()) {
-                skip(compactedMember, diskSpace);
+            if (isSkipped(compactedMember, diskSpace)) {
                 return false;
             }
             problem = DefragmentOperation.defragment(member, label, status, run);
@@ -288,20 +287,22 @@ final class NospaceOperation extends Operation {
     }
 
     /**
-     * The other members are still defragmented. Each agent can measure its own disk, so repeating the command on the
-     * skipped members' hosts always makes progress.
+     * A member that has been defragmented is skipped, so two operations on two nodes arrive at the same member rather
+     * than at two. So is one without room: each agent can measure its own disk, so repeating the command on that
+     * member's host always makes progress.
      */
-    private void skip(MemberObservation member, GateView diskSpace) {
+    private boolean isSkipped(MemberObservation member, GateView diskSpace) {
         MemberStatus status = member.status().orElseThrow();
-        boolean fits = quota.isPresent()
-                ? isWellBelow(status.dbSize(), quota.getAsLong())
-                : !isWellBelow(status.dbSizeInUse(), status.dbSize());
-        if (fits) {
+        boolean hasFreePages = isWellBelow(status.dbSizeInUse(), status.dbSize());
+        boolean fits = quota.isPresent() && isWellBelow(status.dbSize(), quota.getAsLong());
+        boolean isUnnecessary = diskSpace.passed() ? fits && !hasFreePages : fits || (quota.isEmpty() && !hasFreePages);
+        if (isUnnecessary) {
             run.say(member.member().label() + " is skipped: its backend file does not have to shrink");
-        } else {
+        } else if (!diskSpace.passed()) {
             run.say("skipped: " + diskSpace.evidence());
             withoutRoom.add(diskSpace);
         }
+        return isUnnecessary || !diskSpace.passed();
     }
 
     private static boolean isWellBelow(long size, long limit) {

@@ -213,7 +213,7 @@ public record RollbackAcceptance(Dependencies deps, RollbackDetector detector, R
     }
 
     private static RequestRefused refused(String reason) {
-        return new RequestRefused(RequestRefused.Why.CONFLICT, "Nothing was accepted. " + reason);
+        return new RequestRefused(RequestRefused.Why.CONFLICT, reason);
     }
 
     private static RequestRefused notReady(String reason) {

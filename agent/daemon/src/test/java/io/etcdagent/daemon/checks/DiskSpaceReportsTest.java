@@ -10,6 +10,7 @@ import io.etcdagent.daemon.etcd.EtcdConnection;
 import io.etcdagent.daemon.etcd.EtcdFailover;
 import io.etcdagent.daemon.etcd.LeaseId;
 import io.etcdagent.daemon.etcd.MemberId;
+import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.etcd.RawStubs;
 import io.etcdagent.daemon.testing.TestConnections;
 import io.etcdagent.daemon.time.SystemTime;
@@ -61,7 +62,11 @@ class DiskSpaceReportsTest {
             LeaseId lease = member.grantLease(Duration.ofMinutes(10), TIMEOUT);
             AtomicLong free = new AtomicLong(16L << 30);
             DiskSpaceReports reports = new DiskSpaceReports(
-                    new EtcdFailover(() -> List.of(member), TIMEOUT, System::nanoTime, Optional::empty),
+                    new EtcdFailover(
+                            () -> List.of(member),
+                            TIMEOUT,
+                            System::nanoTime,
+                            () -> view.members().map(MemberList::clusterId)),
                     new Keys("/etcd-agent"),
                     () -> OptionalLong.of(free.get()),
                     () -> view,

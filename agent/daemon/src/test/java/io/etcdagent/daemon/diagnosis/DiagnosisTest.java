@@ -16,6 +16,7 @@ import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.preflight.PreflightFinding;
 import io.etcdagent.daemon.preflight.PreflightReport;
+import io.etcdagent.daemon.etcd.TlsFailure;
 import io.etcdagent.daemon.testing.SampleCluster;
 import io.etcdagent.daemon.unit.UnitState;
 import io.etcdagent.daemon.unit.UnitState.ActiveState;
@@ -69,6 +70,23 @@ final class DiagnosisTest {
         assertEquals("m1", diagnosis.memberName());
         assertEquals("8000000000000001", diagnosis.memberId());
         assertEquals("host1", diagnosis.host());
+    }
+
+    @Test
+    void aReplacedCaIsNotALostQuorum() {
+        assertFound(
+                "ca-not-reloaded",
+                cluster()
+                        .cluster(sample -> IntStream.rangeClosed(1, 3)
+                                .forEach(member -> sample.tlsFails(member, TlsFailure.STALE_CA))));
+    }
+
+    @Test
+    void lostWritesNameTheCommandThatAcceptsThem() {
+        FindingView cause =
+                cause(assertFound("lost-writes", cluster().cluster(sample -> sample.lostWrites("Writes were lost."))));
+
+        assertTrue(cause.next().get(0).contains(RollbackDetector.ACCEPT), cause::toString);
     }
 
     @Test

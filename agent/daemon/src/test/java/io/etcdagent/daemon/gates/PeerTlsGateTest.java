@@ -1,0 +1,25 @@
+package io.etcdagent.daemon.gates;
+
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import io.etcdagent.daemon.cluster.ClusterView;
+import io.etcdagent.daemon.etcd.TlsFailure;
+import io.etcdagent.daemon.testing.SampleCluster;
+import java.util.Map;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.EnumSource;
+
+class PeerTlsGateTest {
+
+    @ParameterizedTest
+    @EnumSource(TlsFailure.class)
+    void oneFailedHandshakeWithAHealthyPeerPreventsARestart(TlsFailure failure) {
+        ClusterView healthy = SampleCluster.of(3).cluster();
+        ClusterView rejected = healthy.withNewConnections(
+                healthy.observations(), Map.of(SampleCluster.member(2, "m2", false), failure));
+
+        assertTrue(PeerTlsGate.check(healthy, "etcd.service").passed());
+        assertFalse(PeerTlsGate.check(rejected, "etcd.service").passed());
+    }
+}
