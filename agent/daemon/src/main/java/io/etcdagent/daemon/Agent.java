@@ -515,7 +515,10 @@ final class Agent implements AutoCloseable {
         if (config.unit().child().isPresent() && operations.mayStartEtcd()) {
             startOwnChild();
         }
-        health.start((view, onDemand) -> followRestore(otherClusters.annotate(view)), newConnections);
+        health.start(
+                (view, onDemand) -> onDemand ? rollbacks.recheck(view) : view,
+                (view, onDemand) -> followRestore(otherClusters.annotate(view)),
+                newConnections);
         otherClusters.start();
         nodeMonitor.start();
         preflightMonitor.start();

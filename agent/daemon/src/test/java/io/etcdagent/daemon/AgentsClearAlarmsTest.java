@@ -28,6 +28,7 @@ import io.etcdagent.protocol.client.AgentException;
 import io.etcdagent.testkit.AgentsSetup;
 import io.etcdagent.testkit.Await;
 import io.etcdagent.testkit.Commands;
+import io.etcdagent.testkit.EtcdBinaries;
 import io.etcdagent.testkit.Etcdctl;
 import io.etcdagent.testkit.FaultPoints;
 import io.etcdagent.testkit.TestAgent;
@@ -35,7 +36,7 @@ import io.etcdagent.testkit.TestAgents;
 import io.etcdagent.testkit.Workload;
 import java.io.IOException;
 import java.nio.file.Files;
-import java.nio.file.StandardOpenOption;
+import java.nio.file.Path;
 import java.nio.file.attribute.BasicFileAttributes;
 import java.time.Duration;
 import java.util.List;
@@ -273,7 +274,7 @@ final class AgentsClearAlarmsTest {
 
     @Test
     @Tag("long")
-    void anAgentThatIsKilledMidwayLeavesNothingBehindAndAnotherDoesTheRest() throws Exception {
+    void anAgentThatIsKilledMidwayLeavesNothingBehindAndTheRestCanBeDone() throws Exception {
         fillWithHistory();
         TestAgent killed = agents.get(1);
         FaultPoints points = FaultPoints.of(killed);
@@ -289,7 +290,12 @@ final class AgentsClearAlarmsTest {
         killed.start();
         killed.awaitReady();
         assertEquals("NOSPACE", alarms().get(0).alarm());
-        assertEquals(OperationState.SUCCEEDED, clear(agents.get(2)).state());
+        // The restarted agent cannot report its disk space under the alarm, so its own member is left to it.
+        assertTrue(clear(agents.get(2)).gates().stream()
+                .allMatch(gate -> gate.name().equals(DiskSpaceGate.NAME)));
+        if (!alarms().isEmpty()) {
+            assertEquals(OperationState.SUCCEEDED, clear(killed).state());
+        }
         assertEquals(List.of(), alarms());
     }
 
@@ -340,10 +346,11 @@ final class AgentsClearAlarmsTest {
             Matcher setting = Pattern.compile("ETCD_QUOTA_BACKEND_BYTES=\\d+").matcher(failed.message());
             assertTrue(setting.find(), failed.message());
 
+            Path wrapper = agent.stateDirectory().resolveSibling("larger-quota");
             Files.writeString(
-                    agent.stateDirectory().resolveSibling("etcd.env"),
-                    setting.group() + "\n",
-                    StandardOpenOption.APPEND);
+                    wrapper, "#!/bin/sh\nexport " + setting.group() + "\nexec " + EtcdBinaries.etcd() + " \"$@\"\n");
+            assertTrue(wrapper.toFile().setExecutable(true));
+            agent.startInsteadOfEtcd(wrapper);
             agent.endEtcd();
             agent.carryOut(OperationKind.START);
 

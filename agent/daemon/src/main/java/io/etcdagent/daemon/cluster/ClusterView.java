@@ -219,7 +219,18 @@ public record ClusterView(
     }
 
     ClusterView with(List<MemberObservation> newer, long at, DataLoss lossNow) {
-        return new ClusterView(members, listAge, local, newer, alarms, alarmsFailure, at, foreign, lossNow);
+        return new ClusterView(
+                members,
+                listAge,
+                local,
+                newer,
+                alarms,
+                alarmsFailure,
+                at,
+                foreign,
+                lossNow,
+                otherClusters,
+                peerTlsFailures);
     }
 
     public ClusterView withOtherClusters(List<OtherCluster> others) {

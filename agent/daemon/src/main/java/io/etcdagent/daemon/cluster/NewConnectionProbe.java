@@ -23,6 +23,8 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.TimeUnit;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
  * Checks that the members accept new connections, from clients and from this node's member. Established connections,
@@ -32,6 +34,8 @@ import java.util.concurrent.TimeUnit;
  * <p>Not thread-safe.
  */
 public final class NewConnectionProbe implements HealthMonitor.FollowUp {
+
+    private static final Logger log = LoggerFactory.getLogger(NewConnectionProbe.class);
 
     private static final Duration TIMEOUT = Duration.ofSeconds(2);
 
@@ -128,13 +132,20 @@ public final class NewConnectionProbe implements HealthMonitor.FollowUp {
         if (url.isEmpty() || peerTls.isEmpty()) {
             return Optional.empty();
         }
-        try {
-            // With TLS 1.3, a rejected client certificate only shows in the first read.
-            new EtcdHttp(peerTls, time::nanos).get(url.get(), "/version", TIMEOUT);
-            return Optional.empty();
-        } catch (IOException e) {
-            return TlsFailure.of(e).filter(PEER_FAILURES::contains).map(failure -> refined(failure, peerTls));
+        EtcdHttp http = new EtcdHttp(peerTls, time::nanos);
+        // A member that is stopping aborts a connection too, but refuses the next one.
+        for (int attempt = 0; attempt < 2; attempt++) {
+            try {
+                // With TLS 1.3, a rejected client certificate only shows after the handshake.
+                http.get(url.get(), "/version", TIMEOUT);
+                return Optional.empty();
+            } catch (EtcdHttp.ConnectionAbortedException e) {
+                log.debug("{} aborted the connection: {}", url.get(), e.getMessage());
+            } catch (IOException e) {
+                return TlsFailure.of(e).filter(PEER_FAILURES::contains).map(failure -> refined(failure, peerTls));
+            }
         }
+        return Optional.of(refined(TlsFailure.CLIENT_REJECTED, peerTls));
     }
 
     /** A member that accepts no new connection is reported just as it would be by an agent that has just started. */

@@ -18,6 +18,7 @@ import io.etcdagent.protocol.HealthReport.CheckView;
 import java.net.URI;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.LinkedHashMap;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
@@ -223,7 +224,12 @@ public final class OtherClusters implements AutoCloseable {
             return Optional.empty();
         }
         MemberList ownList = own.members().orElseThrow();
-        String others = own.otherClusters().stream().map(OtherCluster::describe).collect(Collectors.joining(", "));
+        String others = own.otherClusters().stream()
+                .collect(Collectors.toMap(
+                        OtherCluster::members, OtherCluster::describe, (first, next) -> first, LinkedHashMap::new))
+                .values()
+                .stream()
+                .collect(Collectors.joining(", "));
         if (!own.isSplit()) {
             return Optional.of(new Conflict(
                     "This node's cluster has no quorum, but another one is live: " + others + ".",

@@ -437,6 +437,28 @@ public final class RollbackDetector implements AutoCloseable {
         }
     }
 
+    /**
+     * Compares a check with the cluster's mark at once, so that a caller right after a restore is not told that all is
+     * well. Makes no call unless the cluster is behind. Thread-safe.
+     */
+    public ClusterView recheck(ClusterView view) {
+        Remembered now = known;
+        MemberList list = view.members().orElse(null);
+        if (list == null
+                || now.lostWrites() != null
+                || view.servingVoters().isEmpty()
+                || Long.compareUnsigned(view.newestEntry(), now.cluster().index()) >= 0) {
+            return view;
+        }
+        synchronized (this) {
+            if (list.clusterId().hex().equals(clusterId)) {
+                compareCluster(new HealthObservation(view, Optional.empty(), Optional.empty(), time.now()), list);
+                save();
+            }
+        }
+        return view.with(view.observations(), view.atNanos(), losses());
+    }
+
     /** The losses that this agent or another one has found. Needs no quorum. Thread-safe. */
     public DataLoss losses() {
         Remembered now = known;

@@ -159,6 +159,8 @@ final class FailureCatalogue {
                     .logs("tocommit\\(\\d+\\) is out of range \\[lastIndex\\([1-9]\\d*\\)\\]")
                     .needs(Evidence::notServing, DiskEvidence::dataPresent, not(Evidence::calledByAnotherId))
                     .provenBy(DiskEvidence::rolledBack)
+                    // No member can be replaced then, and stopping them all would end the quorum.
+                    .unless(ClusterEvidence::lostWrites)
                     .means("The data of {member} is older than what it has already acknowledged: its disk was restored"
                             + " to an earlier state, or the end of its log is missing.")
                     .because("Its log ends before an entry that it had acknowledged. The usual causes are a restored"

@@ -8,6 +8,7 @@ import java.io.InterruptedIOException;
 import java.net.InetSocketAddress;
 import java.net.Proxy;
 import java.net.Socket;
+import java.net.SocketException;
 import java.net.URI;
 import java.net.UnknownHostException;
 import java.nio.charset.StandardCharsets;
@@ -47,6 +48,19 @@ public final class EtcdHttp {
     /** A response, whatever its status. */
     public record Answer(int status, String body) {}
 
+    /**
+     * The server closed the connection before the request was sent. With TLS 1.3, a server that rejects the client's
+     * certificate may do that before the client has finished the handshake, so that its alert is never read.
+     */
+    public static final class ConnectionAbortedException extends IOException {
+
+        private static final long serialVersionUID = 1;
+
+        private ConnectionAbortedException(IOException cause) {
+            super(cause.getMessage(), cause);
+        }
+    }
+
     /** @param tls how to speak to {@code https} endpoints */
     public EtcdHttp(Optional<CurrentTls> tls, LongSupplier nanoClock) {
         this.tls = tls;
@@ -69,7 +83,7 @@ public final class EtcdHttp {
             closeAfter(timeout, plain);
             Socket socket = connect(plain, endpoint);
             String request = "GET " + path + " HTTP/1.0\r\nHost: " + endpoint.getRawAuthority() + "\r\n\r\n";
-            socket.getOutputStream().write(request.getBytes(StandardCharsets.US_ASCII));
+            send(socket, request);
             return read(socket.getInputStream().readNBytes(MOST_BYTES + 1));
         } catch (UnknownHostException unknown) {
             throw new IOException("no address is known for host " + UrlHost.of(endpoint), unknown);
@@ -77,6 +91,16 @@ public final class EtcdHttp {
             throw deadline.passed()
                     ? new IOException("no answer within " + timeout.toMillis() + " ms", failure)
                     : failure;
+        }
+    }
+
+    /** With TLS, the first write makes the handshake. */
+    private static void send(Socket socket, String request) throws IOException {
+        try {
+            socket.getOutputStream().write(request.getBytes(StandardCharsets.US_ASCII));
+        } catch (IOException e) {
+            boolean isReset = e instanceof SocketException || e.getCause() instanceof SocketException;
+            throw isReset ? new ConnectionAbortedException(e) : e;
         }
     }
 
@@ -144,7 +168,6 @@ public final class EtcdHttp {
         parameters.setEndpointIdentificationAlgorithm("HTTPS");
         parameters.setCipherSuites(context.cipherSuites().toArray(String[]::new));
         socket.setSSLParameters(parameters);
-        socket.startHandshake();
         return socket;
     }
 }

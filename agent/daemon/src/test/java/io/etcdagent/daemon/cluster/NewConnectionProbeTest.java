@@ -72,7 +72,26 @@ class NewConnectionProbeTest {
             assertEquals(
                     Verdict.UNAVAILABLE, TestObserver.report(replaced).cluster().verdict());
             assertFalse(replaced.listStale(), "the cluster still has its quorum");
+            assertEveryProbeIsRejected(observer.observeWhole(TIMEOUT), newCa);
         }
+    }
+
+    /** The rejection races with the end of the client's handshake, and one missed would let a restart through. */
+    private void assertEveryProbeIsRejected(ClusterView view, TestCertificates ca) throws InterruptedException {
+        Optional<CurrentTls> tls = Optional.of(new CurrentTls(files(ca), System::nanoTime));
+        try (TestConnections connections = TestConnections.plain()) {
+            for (int i = 0; i < 20; i++) {
+                NewConnectionProbe probe = new NewConnectionProbe(connections, tls, tls, executor, new SystemTime());
+                assertEquals(
+                        List.of(TlsFailure.STALE_CA),
+                        List.copyOf(probe.apply(view, true).peerTlsFailures().values()));
+            }
+        }
+    }
+
+    private static TlsFiles files(TestCertificates ca) {
+        Issued issued = ca.issue("agent", List.of("IP:127.0.0.1"));
+        return new TlsFiles(ca.ca(), Optional.of(issued.certificate()), Optional.of(issued.key()));
     }
 
     private static boolean fails(ClusterView view, TlsFailure failure, int members) {
@@ -82,8 +101,7 @@ class NewConnectionProbeTest {
 
     /** Observes over the established connections, and makes the new ones with a certificate of that CA. */
     private ClusterView await(TestObserver observer, TestCertificates ca, Predicate<ClusterView> expected) {
-        Issued issued = ca.issue("agent", List.of("IP:127.0.0.1"));
-        TlsFiles files = new TlsFiles(ca.ca(), Optional.of(issued.certificate()), Optional.of(issued.key()));
+        TlsFiles files = files(ca);
         Optional<CurrentTls> tls = Optional.of(new CurrentTls(files, System::nanoTime));
         try (TestConnections connections = TestConnections.tls(files)) {
             NewConnectionProbe probe = new NewConnectionProbe(connections, tls, tls, executor, new SystemTime());

@@ -167,6 +167,11 @@ class RollbackOnEtcdTest {
             victim.start();
             observing.start();
 
+            Await.until(
+                    "a check on demand finds it by itself",
+                    SOON,
+                    observing::recheck,
+                    loss -> loss.cluster().isPresent());
             for (WatchingNode each : List.of(observing, victim)) {
                 DataLoss loss = Await.until(
                         "it is told", SOON, each::look, told -> told.cluster().isPresent());

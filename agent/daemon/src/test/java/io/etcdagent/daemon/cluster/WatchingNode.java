@@ -108,6 +108,11 @@ final class WatchingNode implements AutoCloseable {
         return detector.losses();
     }
 
+    /** What a caller is told, without a round of the detector. */
+    DataLoss recheck() throws InterruptedException {
+        return detector.recheck(observer.observe()).loss();
+    }
+
     /** How far its own member has certainly got. */
     Mark own() throws IOException, MalformedMessage {
         Remembered now = remembered();

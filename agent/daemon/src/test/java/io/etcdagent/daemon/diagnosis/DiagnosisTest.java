@@ -83,8 +83,8 @@ final class DiagnosisTest {
 
     @Test
     void lostWritesNameTheCommandThatAcceptsThem() {
-        FindingView cause =
-                cause(assertFound("lost-writes", cluster().cluster(sample -> sample.lostWrites("Writes were lost."))));
+        FindingView cause = cause(assertFound(
+                "lost-writes", cluster().cluster(sample -> sample.rolledBack(1).lostWrites("Writes were lost."))));
 
         assertTrue(cause.next().get(0).contains(RollbackDetector.ACCEPT), cause::toString);
     }
