@@ -120,7 +120,7 @@ class Cluster:
         give_up = time.monotonic() + PATIENCE
         while True:
             report = self.ask("GET", "/v1/health")
-            if report["cluster"]["verdict"] == "healthy" and "disruption" not in report:
+            if report["verdict"] == "healthy" and "disruption" not in report:
                 return
             if time.monotonic() > give_up:
                 self.stop(UNHEALTHY, "not healthy: %s" % " ".join(report["cluster"]["reasons"]))

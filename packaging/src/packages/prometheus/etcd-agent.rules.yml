@@ -103,7 +103,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "The etcd member {{ $labels.member }} ({{ $labels.member_id }}) has older data than before"
-          description: "Acknowledged writes may be missing from its copy, and it may have voted twice. The alert stays until it is replaced."
+          description: "Acknowledged writes may be missing from its copy, and it may have voted twice. The alert stays until it is replaced, or the restore is accepted."
           command: "on its node: etcd-agentctl diagnose; etcd-agentctl stop; etcd-agentctl recover --dry-run"
 
       - alert: EtcdTwoClusters
@@ -188,7 +188,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The certificate {{ $labels.path }} on {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
-          description: "After that, members and clients can no longer connect. etcd and the agent reload a renewed certificate without a restart."
+          description: "After that, members and clients can no longer connect. etcd and the agent reload a renewed certificate; a new CA needs a rolling restart."
           command: "etcd-agentctl health --detail; openssl x509 -noout -enddate -in FILE"
 
       - alert: EtcdCertificateExpiresSoon
@@ -197,7 +197,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "The certificate {{ $labels.path }} on {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
-          description: "After that, members and clients can no longer connect. etcd and the agent reload a renewed certificate without a restart."
+          description: "After that, members and clients can no longer connect. etcd and the agent reload a renewed certificate; a new CA needs a rolling restart."
           command: "etcd-agentctl health --detail; openssl x509 -noout -enddate -in FILE"
 
       # etcd's documentation asks for a 99th percentile below 10 ms, which the agent's own check goes by. Here it is what

@@ -779,7 +779,7 @@ tests:
           - exp_labels: { severity: critical, job: etcd-agent, instance: n1, path: /etc/etcd/member.pem }
             exp_annotations:
               summary: 'The certificate /etc/etcd/member.pem on n1 expires in 2d 0h 0m 0s'
-              description: 'After that, members and clients can no longer connect. etcd and the agent reload a renewed certificate without a restart.'
+              description: 'After that, members and clients can no longer connect. etcd and the agent reload a renewed certificate; a new CA needs a rolling restart.'
               command: 'etcd-agentctl health --detail; openssl x509 -noout -enddate -in FILE'
       - alertname: EtcdQuotaNearlyReached
         eval_time: 30m

@@ -281,10 +281,10 @@ final class HealthCommands {
         };
     }
 
-    /** The checks, without the critical ones that the verdicts' reasons already quote. */
+    /** The checks, without those whose finding is one of the reasons. */
     private static List<CheckView> notAmongReasons(HealthReport report) {
         return report.checks().stream()
-                .filter(check -> report.node().reasons().stream().noneMatch(reason -> reason.startsWith(check.found())))
+                .filter(check -> !report.node().reasons().contains(check.found()))
                 .toList();
     }
 
