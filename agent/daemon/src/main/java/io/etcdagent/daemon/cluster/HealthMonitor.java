@@ -55,7 +55,11 @@ public final class HealthMonitor implements AutoCloseable {
     @FunctionalInterface
     public interface FollowUp {
 
-        /** @param onDemand whether a caller waits for this check */
+        /**
+         * Returns the view with the findings of this step added.
+         *
+         * @param onDemand whether a caller waits for this check
+         */
         ClusterView apply(ClusterView cluster, boolean onDemand) throws InterruptedException;
     }
 
@@ -134,7 +138,11 @@ public final class HealthMonitor implements AutoCloseable {
         this.latestFull = latest;
     }
 
-    /** @param steps applied to each check, in this order */
+    /**
+     * Starts the periodic checks.
+     *
+     * @param steps applied to each check, in this order
+     */
     public void start(FollowUp... steps) {
         followUps = List.of(steps);
         loop.start();

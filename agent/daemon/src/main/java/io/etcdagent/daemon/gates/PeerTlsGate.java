@@ -15,7 +15,11 @@ public final class PeerTlsGate {
 
     private PeerTlsGate() {}
 
-    /** @param unit the name of etcd's unit, for the remedy */
+    /**
+     * Evaluates the gate.
+     *
+     * @param unit the name of etcd's unit, for the remedy
+     */
     public static GateView check(ClusterView cluster, String unit) {
         return TlsAdvice.forPeers(cluster)
                 .map(advice ->

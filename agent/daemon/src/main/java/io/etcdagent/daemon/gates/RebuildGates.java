@@ -147,6 +147,8 @@ public final class RebuildGates {
         record NotUsed() implements WalState {}
 
         /**
+         * The WAL has writes that the backend lacks.
+         *
          * @param committed the committed writes, which a start of etcd applies
          * @param uncommitted the later writes, which no member can apply without a quorum
          */
@@ -155,7 +157,11 @@ public final class RebuildGates {
         record Unreadable(String reason) implements WalState {}
     }
 
-    /** @param given empty if the request names no cluster, which only a dry run may do */
+    /**
+     * The name with which the operator confirms the rebuild.
+     *
+     * @param given empty if the request names no cluster, which only a dry run may do
+     */
     public record Confirmation(String expected, Optional<String> given, boolean dryRun) {}
 
     /** Nobody serves this cluster any more, or one that was rebuilt from it, and too few voters run for a quorum. */

@@ -6,7 +6,11 @@ import java.util.List;
 import java.util.Set;
 import java.util.stream.Collectors;
 
-/** @param findings worst first */
+/**
+ * The result of one preflight.
+ *
+ * @param findings worst first
+ */
 public record PreflightReport(List<PreflightFinding> findings) {
 
     /** The name of the gate, the health check and the diagnosis that show a report. */

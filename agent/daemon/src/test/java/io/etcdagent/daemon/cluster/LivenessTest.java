@@ -40,7 +40,7 @@ class LivenessTest {
 
     @Test
     void aMemberIsDeadOnlyIfAllItsPortsRefuseConnections(LocalCluster cluster) throws Exception {
-        try (ServerSocket listener = new ServerSocket(0, 50, InetAddress.getByName("127.0.0.1"))) {
+        try (ServerSocket listener = new ServerSocket(0, 50, InetAddress.getLoopbackAddress())) {
             URI open = URI.create("http://127.0.0.1:" + listener.getLocalPort());
             List<Member> members = List.of(
                     member(1, REFUSED, REFUSED),

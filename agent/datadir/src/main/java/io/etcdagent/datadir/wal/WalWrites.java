@@ -22,7 +22,11 @@ public final class WalWrites {
 
     private WalWrites() {}
 
-    /** @throws IOException if the WAL is missing, unreadable, or so corrupt that etcd would refuse it */
+    /**
+     * Reads the whole log.
+     *
+     * @throws IOException if the WAL is missing, unreadable, or so corrupt that etcd would refuse it
+     */
     public static WalWrites read(Path directory, LockTable locks) throws IOException {
         WalWrites result = new WalWrites();
         try (WalReader reader = WalReader.open(directory, locks)) {
