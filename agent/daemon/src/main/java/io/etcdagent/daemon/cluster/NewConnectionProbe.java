@@ -58,6 +58,8 @@ public final class NewConnectionProbe implements HealthMonitor.FollowUp {
     /** When each member last passed, by the monotonic clock. */
     private final Map<MemberId, Long> passedNanos = new HashMap<>();
 
+    private long peerGeneration;
+
     /**
      * Makes no connection yet.
      *
@@ -79,6 +81,12 @@ public final class NewConnectionProbe implements HealthMonitor.FollowUp {
 
     @Override
     public ClusterView apply(ClusterView cluster, boolean onDemand) throws InterruptedException {
+        long generation = peerTls.map(CurrentTls::generation).orElse(0L);
+        if (generation != peerGeneration) {
+            // A restart often follows new files at once.
+            peerGeneration = generation;
+            passedNanos.clear();
+        }
         long now = time.nanos();
         long maxAge = (onDemand ? ON_DEMAND_MAX_AGE : ROUTINE_MAX_AGE).toNanos();
         passedNanos.values().removeIf(passed -> now - passed >= maxAge);

@@ -57,7 +57,7 @@ public final class CurrentTls {
     }
 
     /** A number that changes with the certificates. Checks the files first, if a check is due. */
-    long generation() {
+    public long generation() {
         files().look();
         return files().generation();
     }
