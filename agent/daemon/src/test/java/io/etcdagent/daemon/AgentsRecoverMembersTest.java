@@ -15,6 +15,7 @@ import io.etcdagent.protocol.Phase;
 import io.etcdagent.testkit.AgentProgram;
 import io.etcdagent.testkit.Await;
 import io.etcdagent.testkit.Commands;
+import io.etcdagent.testkit.EtcdBinaries;
 import io.etcdagent.testkit.Etcdctl;
 import io.etcdagent.testkit.FaultPoints;
 import io.etcdagent.testkit.FileTree;
@@ -29,6 +30,7 @@ import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
+import java.nio.file.attribute.PosixFilePermissions;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
@@ -170,6 +172,17 @@ final class AgentsRecoverMembersTest {
         assertEquals(kept + 1, kept().size());
     }
 
+    /** etcd accepts its settings, or a recovery would be refused, but exits whenever it is started on its data. */
+    private void breakEtcd() throws IOException {
+        Path program = Files.writeString(
+                broken.dataDirectory().resolveSibling("failing-etcd"),
+                "#!/bin/sh\n[ $# = 0 ] && [ \"$ETCD_DATA_DIR\" = '%s' ] && exit 1\nexec '%s' \"$@\"\n"
+                        .formatted(broken.dataDirectory(), EtcdBinaries.etcd()));
+        Files.setPosixFilePermissions(program, PosixFilePermissions.fromString("rwx------"));
+        broken.startInsteadOfEtcd(program);
+        broken.endEtcd();
+    }
+
     /** The agent, which has fault points, begins a recovery and is killed at this point. */
     private void recoverAndKillAt(String point) {
         points.arm(point);
@@ -201,7 +214,7 @@ final class AgentsRecoverMembersTest {
     @Tag("long")
     void anAgentThatDiesBeforeTheRemovalLeavesAllAsItWas() throws Exception {
         startAs(HELD);
-        broken.breakEtcd();
+        breakEtcd();
         List<String> members = members();
         Set<String> data = FileTree.of(broken.dataDirectory()).names();
         int kept = kept().size();
@@ -253,7 +266,7 @@ final class AgentsRecoverMembersTest {
         String before = memberId();
         int kept = kept().size();
         startAs(HELD);
-        broken.breakEtcd();
+        breakEtcd();
         recoverAndKillAt("remove.after");
         broken.startEtcdAgain();
         String removed = "";

@@ -8,6 +8,9 @@ import io.etcdagent.daemon.discovery.LocalMember;
 import io.etcdagent.daemon.discovery.SourcedValue;
 import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberList;
+import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.OperationState;
+import io.etcdagent.protocol.Phase;
 import java.net.URI;
 import java.nio.file.Path;
 import java.util.ArrayList;
@@ -29,7 +32,15 @@ final class NextSteps {
     /** Starts etcd, unless it has no data: it would then bootstrap an empty cluster. */
     static String start(Evidence evidence) {
         if (!DiskEvidence.dataPresent(evidence).fails()) {
-            return "Then start it: etcd-agentctl start";
+            // While the agent waits for the member after a start of its own, it retries, and refuses another start.
+            boolean retrying = evidence.lastOperation()
+                    .filter(operation -> operation.state() == OperationState.RUNNING
+                            && operation.phase() == Phase.VERIFY
+                            && operation.kind() != OperationKind.REBUILD)
+                    .isPresent();
+            return retrying
+                    ? "The agent then starts it by itself; see: etcd-agentctl status"
+                    : "Then start it: etcd-agentctl start";
         }
         return evidence.hasJoined().holds()
                 ? "Then check again: etcd-agentctl diagnose"

@@ -198,6 +198,13 @@ final class DiagnosisTest {
         assertTrue(steps(assertFound("stopped", down(STOPPED))).contains("etcd-agentctl start"));
     }
 
+    @Test
+    void noStartIsAdvisedWhileTheAgentItselfKeepsStartingEtcd() {
+        assertFalse(
+                steps(assertFound("settings-refused", ended(3, 2).restarting().logged(UNKNOWN_FLAG)))
+                        .contains("etcd-agentctl start"));
+    }
+
     private static void loseQuorum(SampleCluster cluster) {
         cluster.silent(2).readFails(3).listAge(Duration.ofSeconds(9));
     }

@@ -132,6 +132,12 @@ final class TestEvidence {
         return this;
     }
 
+    TestEvidence restarting() {
+        work = Optional.of(new OwnOperation(
+                "op-1", OperationKind.RESTART, OperationState.RUNNING, Phase.VERIFY, Optional.of("run")));
+        return this;
+    }
+
     TestEvidence mark(long term, long index) {
         marks = Map.of(SampleCluster.id(1), new Mark(term, index, "2026-11-27T02:00:00Z"));
         return this;
