@@ -76,12 +76,10 @@ final class AgentsRebuildClusterTest {
         assertSucceeded(first.end(ordered(first, rebuild(clusterName()))));
         assertEquals("a value", valueAt(first));
         assertEquals(1, members());
+        second.startEtcdAgain();
         assertADryRunLeavesItInItsCluster(second);
 
-        String operation = ordered(second, recover(false));
-        // If etcd started earlier, it would wait for the old cluster.
-        second.startEtcdAgain();
-        assertSucceeded(second.end(operation));
+        assertSucceeded(second.end(ordered(second, recover(false))));
         assertEquals("a value", valueAt(second));
         assertEquals(2, members());
     }
@@ -161,7 +159,7 @@ final class AgentsRebuildClusterTest {
     @Tag("long")
     void aRecoveryThatLosesTheQuorumHalfWayMakesRoomForARebuildFromItsSnapshot() throws Exception {
         AgentWithFaultPoints.startAsProgram(first);
-        first.breakEtcd();
+        first.endEtcd();
         FaultPoints points = FaultPoints.of(first);
         points.arm("add.after");
         String recovery = ordered(first, overriding(recover(false), "data-unusable"));
@@ -170,7 +168,6 @@ final class AgentsRebuildClusterTest {
         third.breakEtcd();
         first.kill();
         points.disarm();
-        first.startEtcdAgain();
         first.start();
 
         Path snapshot = first.stateDirectory().resolve("snapshots").resolve(recovery + ".db");
@@ -234,6 +231,7 @@ final class AgentsRebuildClusterTest {
         assertRefusedBy(request, "newest-data");
         assertSucceeded(first.end(ordered(first, overriding(request, "newest-data"))));
 
+        second.startEtcdAgain();
         String oldCluster = second.client().health().cluster().id();
         String learner = new Etcdctl(first.endpoint()).addLearner("other", "http://127.0.0.1:1", SOON);
         assertEquals(
@@ -243,7 +241,6 @@ final class AgentsRebuildClusterTest {
         assertTrue(entries(second.stateDirectory()).stream().noneMatch(name -> name.contains(oldCluster)));
         new Etcdctl(first.endpoint()).removeMember(learner, SOON);
 
-        second.startEtcdAgain();
         OperationView joined = second.end(ordered(second, recover(false)));
         assertSucceeded(joined);
         assertTrue(joined.message().contains("newer than what the rebuild took"), joined.message());
@@ -277,7 +274,7 @@ final class AgentsRebuildClusterTest {
         Path backend = first.dataDirectory().resolve("member/snap/db");
         Path earlier = first.stateDirectory().resolve("backups").resolve(backUp());
         write(first, 5);
-        first.breakEtcd();
+        first.endEtcd();
         write(second, 5);
         awaitHighWaterMark(second);
         second.breakEtcd();
