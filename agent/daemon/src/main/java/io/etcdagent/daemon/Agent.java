@@ -57,6 +57,7 @@ import io.etcdagent.daemon.operation.Operations;
 import io.etcdagent.daemon.operation.RestoredData;
 import io.etcdagent.daemon.operation.RollbackAcceptance;
 import io.etcdagent.daemon.operation.Unlock;
+import io.etcdagent.daemon.preflight.HostPreflight;
 import io.etcdagent.daemon.preflight.Preflight;
 import io.etcdagent.daemon.preflight.PreflightMonitor;
 import io.etcdagent.daemon.preflight.PreflightReport;
@@ -236,7 +237,7 @@ final class Agent implements AutoCloseable {
                 time);
 
         // What stops and starts this node's member.
-        Preflight hostPreflight = platform.preflight(config);
+        Preflight hostPreflight = platform.preflight(config, HostPreflight.SANDBOXED);
         Supplier<PreflightReport> preflight = () -> hostPreflight.check(cluster());
         preflightMonitor = new PreflightMonitor(() -> journal.excuse(preflight.get()), time);
         Diagnostics diagnostics = new Diagnostics(

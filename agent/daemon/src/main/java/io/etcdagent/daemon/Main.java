@@ -174,7 +174,8 @@ public final class Main {
             return PreflightReport.PASSED;
         }
         AgentConfig config = report.config().get();
-        return platform.preflight(config).check(MemberCache.savedView(config.stateDirectory(), platform.time()));
+        return platform.preflight(config, List.of())
+                .check(MemberCache.savedView(config.stateDirectory(), platform.time()));
     }
 
     private int dataPaths() {

@@ -54,8 +54,12 @@ class Platform {
         return new EtcdDiscovery(new Systemctl(SYSTEMD_ANSWERS_WITHIN), Path.of("/proc"));
     }
 
-    /** The check of etcd's next start. */
-    Preflight preflight(AgentConfig config) {
+    /**
+     * The check of etcd's next start.
+     *
+     * @param sandboxed the directories that this process may be unable to see
+     */
+    Preflight preflight(AgentConfig config, List<Path> sandboxed) {
         Path state = config.stateDirectory();
         Optional<Path> ca = config.tls().map(TlsFiles::ca);
         Optional<Path> child = config.unit().child();
@@ -76,7 +80,7 @@ class Platform {
                         JoinSettings.FILE,
                         state,
                         ca,
-                        HostPreflight.SANDBOXED,
+                        sandboxed,
                         time());
     }
 

@@ -73,6 +73,7 @@ final class AgentsRebuildClusterTest {
 
         OperationView misnamed = first.end(first.order(rebuild("another cluster")));
         assertEquals(OperationState.REFUSED, misnamed.state(), misnamed.message());
+        assertRefusedBy(rebuild(clusterName()).withOverrides(List.of()), "members-lost");
         assertSucceeded(first.end(ordered(first, rebuild(clusterName()))));
         assertEquals("a value", valueAt(first));
         assertEquals(1, members());
@@ -162,7 +163,7 @@ final class AgentsRebuildClusterTest {
         first.endEtcd();
         FaultPoints points = FaultPoints.of(first);
         points.arm("add.after");
-        String recovery = ordered(first, overriding(recover(false), "data-unusable"));
+        String recovery = ordered(first, recover(false).withOverrides(List.of("data-unusable")));
         points.awaitReached();
         second.breakEtcd();
         third.breakEtcd();
@@ -346,7 +347,10 @@ final class AgentsRebuildClusterTest {
     }
 
     private static OperationRequest overriding(OperationRequest request, String... gates) {
-        return request.withReason("a test").withOverrides(List.of(gates));
+        return request.withReason("a test")
+                .withOverrides(Stream.concat(Stream.of("members-lost"), Stream.of(gates))
+                        .distinct()
+                        .toList());
     }
 
     private static void write(TestAgent agent, int count) {
@@ -407,6 +411,8 @@ final class AgentsRebuildClusterTest {
 
     private static OperationRequest rebuild(String cluster, @Nullable String backup) {
         return OperationRequest.of(OperationKind.REBUILD)
+                .withReason("a test")
+                .withOverrides(List.of("members-lost"))
                 .withSettleSeconds(0.2)
                 .withCluster(cluster)
                 .withBackup(backup);

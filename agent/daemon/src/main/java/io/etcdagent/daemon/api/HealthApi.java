@@ -121,7 +121,8 @@ public final class HealthApi implements AgentApi.Health {
                         : null,
                 rollouts.active().orElse(null),
                 // The verdicts have their own reasons for other clusters.
-                Stream.concat(checks.stream(), clusters.check().stream()).toList());
+                Stream.concat(checks.stream(), clusters.check(seen.node().unit().name()).stream())
+                        .toList());
     }
 
     @Override

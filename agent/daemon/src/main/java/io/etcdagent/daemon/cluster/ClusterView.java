@@ -161,9 +161,10 @@ public record ClusterView(
         }
 
         /** What to do, both after an accident and if the cluster was recreated on purpose. */
-        public String remedy() {
+        public String remedy(String unit) {
             return "If the whole cluster was restored or recreated: " + RollbackDetector.ACCEPT + ". If only this host"
-                    + " was: " + OtherClusters.REJOIN + ". If the agent's endpoint is wrong: etcd-agent --check-config";
+                    + " was: " + OtherClusters.rejoinCommand(unit)
+                    + ". If the agent's endpoint is wrong: etcd-agent --check-config";
         }
 
         /** Why the recorded member does not answer, in words that follow "does not answer:". */

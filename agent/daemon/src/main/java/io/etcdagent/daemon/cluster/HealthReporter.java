@@ -148,7 +148,7 @@ public final class HealthReporter {
      */
     private List<String> clusterWideFindings(ClusterView cluster) {
         List<String> reasons = new ArrayList<>();
-        OtherClusters.conflict(cluster)
+        OtherClusters.conflict(cluster, node.unitName())
                 .ifPresent(conflict -> reasons.addAll(List.of(conflict.cause(), "Next: " + conflict.remedy())));
         cluster.loss().cluster().ifPresent(reasons::add);
         TlsAdvice.forClients(cluster)
@@ -281,10 +281,11 @@ public final class HealthReporter {
                 + node.manualCommands().log() + start);
     }
 
-    private static Optional<String> localIllness(ClusterView seen) {
+    private Optional<String> localIllness(ClusterView seen) {
         if (seen.foreign().isPresent()) {
             ForeignCluster foreign = seen.foreign().get();
-            return Optional.of(foreign.describe() + (seen.otherClusters().isEmpty() ? " " + foreign.remedy() : ""));
+            return Optional.of(
+                    foreign.describe() + (seen.otherClusters().isEmpty() ? " " + foreign.remedy(node.unitName()) : ""));
         }
         MemberId local = seen.local().orElse(null);
         if (local == null) {

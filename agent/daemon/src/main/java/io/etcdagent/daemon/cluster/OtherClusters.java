@@ -42,13 +42,6 @@ import org.slf4j.LoggerFactory;
  */
 public final class OtherClusters implements AutoCloseable {
 
-    /** What a node runs to join a cluster that was rebuilt on another node, whatever data it has. */
-    public static final String JOIN = "systemctl stop etcd; etcd-agentctl recover --yes";
-
-    /** What a node runs whose etcd serves a cluster that is to be given up. Its data is moved aside. */
-    public static final String REJOIN =
-            "systemctl stop etcd; etcd-agentctl recover --override data-unusable --reason" + " 'two clusters'";
-
     private static final Logger log = LoggerFactory.getLogger(OtherClusters.class);
     private static final Duration CALL = Duration.ofSeconds(2);
     private static final Duration SEARCH_INTERVAL = Duration.ofSeconds(5);
@@ -219,7 +212,7 @@ public final class OtherClusters implements AutoCloseable {
     }
 
     /** What the other clusters in a view mean, and what to do; empty if there are none. */
-    public static Optional<Conflict> conflict(ClusterView own) {
+    public static Optional<Conflict> conflict(ClusterView own, String unit) {
         if (own.otherClusters().isEmpty()) {
             return Optional.empty();
         }
@@ -236,14 +229,15 @@ public final class OtherClusters implements AutoCloseable {
                     own.foreign().isPresent()
                             ? "If the cluster was restored or recreated on purpose: " + RollbackDetector.ACCEPT
                                     + ". Otherwise start etcd on the other hosts"
-                            : "If the cluster was rebuilt there, let this node join it: " + JOIN));
+                            : "If the cluster was rebuilt there, let this node join it: " + joinCommand(unit)));
         }
         boolean hasQuorum = !own.servingVoters().isEmpty();
         String cause = "Two clusters are live and accept writes: " + (hasQuorum ? "this one, and " : "") + others + ".";
         if (hasQuorum && own.foreign().isPresent()) {
             return Optional.of(new Conflict(
                     cause,
-                    "This host is the stray one: the other members still have their quorum. On this host: " + REJOIN));
+                    "This host is the stray one: the other members still have their quorum. On this host: "
+                            + rejoinCommand(unit)));
         }
         // A member that was restored by hand has etcd's default name. A rebuilt cluster may well be the one to keep.
         boolean areStrays = hasQuorum
@@ -251,14 +245,37 @@ public final class OtherClusters implements AutoCloseable {
                         .allMatch(
                                 other -> isEndpoint(own, other.endpoint()) && !isRebuiltFrom(ownList, other.members()));
         if (areStrays) {
-            return Optional.of(
-                    new Conflict(cause, "Leave this member running. On the host of the other cluster: " + REJOIN));
+            return Optional.of(new Conflict(
+                    cause, "Leave this member running. On the host of the other cluster: " + rejoinCommand(unit)));
         }
         return Optional.of(new Conflict(
                 cause,
-                "Decide which cluster stays; writes to the other are lost. Stop etcd on all hosts of the other, then on"
-                        + " one at a time: " + REJOIN + ". If a host has left this cluster permanently, remove it from"
+                "Decide which cluster to give up; its writes are lost. Stop etcd on all of its hosts, then run on"
+                        + " each of them, one at a time: " + rejoinCommand(unit)
+                        + ". If a host has left this cluster permanently, remove it from"
                         + " ETCD_INITIAL_CLUSTER, then: systemctl restart etcd-agent"));
+    }
+
+    /** The live cluster that has replaced the one in this view, if that one has no quorum. */
+    public static Optional<OtherCluster> successor(ClusterView view) {
+        if (view.members().isEmpty() || !view.servingVoters().isEmpty()) {
+            return Optional.empty();
+        }
+        MemberList members = view.members().get();
+        return view.otherClusters().stream()
+                .filter(other -> !other.members().clusterId().equals(members.clusterId())
+                        && isRebuiltFrom(members, other.members()))
+                .findFirst();
+    }
+
+    /** What a node runs to join a cluster that was rebuilt on another node, whatever data it has. */
+    public static String joinCommand(String unit) {
+        return "systemctl stop " + unit + "; etcd-agentctl recover --yes";
+    }
+
+    /** What a node runs whose etcd serves a cluster that is to be given up. Its data is moved aside. */
+    static String rejoinCommand(String unit) {
+        return joinCommand(unit) + " --override data-unusable --reason 'two clusters'";
     }
 
     /** Other live clusters in a sentence, and what to do about them. */
@@ -364,9 +381,9 @@ public final class OtherClusters implements AutoCloseable {
     }
 
     /** The health check that reports other clusters to operators; empty if there are none. */
-    public Optional<CheckView> check() {
+    public Optional<CheckView> check(String unit) {
         ClusterView own = cluster.get();
-        return conflict(own)
+        return conflict(own, unit)
                 .map(conflict -> new CheckView(
                         "other-cluster",
                         own.isSplit() ? CheckState.CRITICAL : CheckState.WARNING,

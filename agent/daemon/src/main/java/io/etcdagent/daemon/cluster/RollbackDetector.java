@@ -134,14 +134,10 @@ public final class RollbackDetector implements AutoCloseable {
         }
     }
 
-    /**
-     * How far a cluster certainly got.
-     *
-     * @param isFromThisProcess whether the agent has been running since it last saw the cluster with a quorum
-     */
-    public record HighWater(long term, long index, boolean isFromThisProcess) {
+    /** How far a cluster certainly got. */
+    public record HighWater(long term, long index) {
 
-        public static final HighWater NONE = new HighWater(0, 0, false);
+        public static final HighWater NONE = new HighWater(0, 0);
     }
 
     /**
@@ -306,9 +302,6 @@ public final class RollbackDetector implements AutoCloseable {
 
     /** Readable from any thread. */
     private volatile Remembered known;
-
-    /** The cluster that this process last saw with a quorum. Readable from any thread. */
-    private volatile Optional<ClusterId> observedWithQuorum = Optional.empty();
 
     /** How far each member got, according to its agent. Readable from any thread. */
     private volatile Map<MemberId, Mark> marks;
@@ -482,7 +475,7 @@ public final class RollbackDetector implements AutoCloseable {
             return HighWater.NONE;
         }
         Mark mark = now.cluster().and(now.own());
-        return new HighWater(mark.term(), mark.index(), observedWithQuorum.equals(Optional.of(id)));
+        return new HighWater(mark.term(), mark.index());
     }
 
     private Map<MemberId, Mark> withOwn(Map<MemberId, Mark> told) {
@@ -669,9 +662,6 @@ public final class RollbackDetector implements AutoCloseable {
                     });
         }
         cluster = cluster.and(most);
-        if (!most.equals(Mark.NONE)) {
-            observedWithQuorum = Optional.of(list.clusterId());
-        }
     }
 
     /** Where a member is after a linearizable read. By then it has everything that was ever committed. */

@@ -22,7 +22,7 @@ final class ClusterEvidence {
     }
 
     private static Optional<Conflict> split(Evidence evidence) {
-        return OtherClusters.conflict(evidence.cluster())
+        return OtherClusters.conflict(evidence.cluster(), evidence.node().unitName())
                 .filter(conflict -> evidence.cluster().isSplit());
     }
 

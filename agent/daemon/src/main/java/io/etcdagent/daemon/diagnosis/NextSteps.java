@@ -29,8 +29,12 @@ final class NextSteps {
 
     private NextSteps() {}
 
-    /** Starts etcd, unless it has no data: it would then bootstrap an empty cluster. */
+    /** Starts etcd, unless that could bootstrap an empty cluster, or revive one that was rebuilt. */
     static String start(Evidence evidence) {
+        if (OtherClusters.successor(evidence.cluster()).isPresent()) {
+            return "Do not start it: its cluster was rebuilt. To join the new one: "
+                    + OtherClusters.joinCommand(evidence.node().unitName());
+        }
         if (!DiskEvidence.dataPresent(evidence).fails()) {
             // While the agent waits for the member after a start of its own, it retries, and refuses another start.
             boolean retrying = evidence.lastOperation()
@@ -177,7 +181,8 @@ final class NextSteps {
     /** If this cluster has no quorum and another one is live, it has been rebuilt already. */
     private static Optional<String> joinOtherCluster(Evidence evidence) {
         return evidence.cluster().servingVoters().isEmpty()
-                ? OtherClusters.conflict(evidence.cluster()).map(OtherClusters.Conflict::remedy)
+                ? OtherClusters.conflict(evidence.cluster(), evidence.node().unitName())
+                        .map(OtherClusters.Conflict::remedy)
                 : Optional.empty();
     }
 
@@ -190,7 +195,8 @@ final class NextSteps {
 
     static List<String> findOtherCluster(Evidence evidence) {
         if (evidence.cluster().foreign().isPresent()) {
-            return List.of(evidence.cluster().foreign().get().remedy());
+            return List.of(
+                    evidence.cluster().foreign().get().remedy(evidence.node().unitName()));
         }
         if (evidence.localId().flatMap(evidence.cluster()::status).isPresent()) {
             return List.of("This member is not the stray one. On the hosts of " + unhealthyOthers(evidence)

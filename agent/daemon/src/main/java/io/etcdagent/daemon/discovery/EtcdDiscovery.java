@@ -129,9 +129,19 @@ public final class EtcdDiscovery {
                 file,
                 process.map(running -> settings(unit.value(), running, directory, new ArrayList<>())),
                 launcher(service),
-                service.reloadNeeded(),
+                service.reloadNeeded() && !needsReloadOfEveryUnit(),
                 errors,
                 unreadable);
+    }
+
+    /** Newer versions of systemd report that for all units once any unit was enabled or disabled without a reload. */
+    private boolean needsReloadOfEveryUnit() throws UnitException {
+        try {
+            return ServiceDefinition.ask(systemctl, new UnitName("systemd-journald.service"))
+                    .reloadNeeded();
+        } catch (SystemdException e) {
+            throw new UnitException(String.valueOf(e.getMessage()), e);
+        }
     }
 
     /** Root must not run a program that etcd's user may control, and could read files that etcd cannot. */

@@ -5,6 +5,7 @@ import io.etcdagent.daemon.preflight.PreflightFinding.Kind;
 import io.etcdagent.daemon.preflight.PreflightReport;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.OperationKind;
+import java.util.EnumSet;
 import java.util.List;
 import java.util.Set;
 
@@ -30,10 +31,12 @@ public final class NextStartGate {
      * does not matter to them, and they have their own gates for the peer URL.
      */
     public static GateView beforeReplacement(PreflightReport report, OperationKind kind) {
-        // The join settings switch off force-new-cluster. A rebuilt cluster has no other member whose version counts.
-        Kind harmless = kind == OperationKind.RECOVER ? Kind.FORCE_NEW_CLUSTER : Kind.VERSION_SKEW;
-        return beforeRestart(report.without(
-                Set.of(Kind.NO_DATA, Kind.WRONG_DATA, Kind.NO_BACKEND, Kind.PEER_URL_MISMATCH, harmless)));
+        Set<Kind> irrelevant = EnumSet.of(Kind.NO_DATA, Kind.WRONG_DATA, Kind.NO_BACKEND, Kind.PEER_URL_MISMATCH);
+        if (kind == OperationKind.REBUILD) {
+            // A rebuilt cluster has no other member whose version counts.
+            irrelevant.add(Kind.VERSION_SKEW);
+        }
+        return beforeRestart(report.without(irrelevant));
     }
 
     private static GateView evaluate(PreflightReport report, List<PreflightFinding> blockers) {

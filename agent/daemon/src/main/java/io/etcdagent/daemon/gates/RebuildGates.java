@@ -101,10 +101,9 @@ public final class RebuildGates {
      * This node before the rebuild stopped its etcd.
      *
      * @param aliveVoter whether its member was running and has a vote
-     * @param sawQuorum whether its etcd or its agent has been running since the cluster last had a quorum
      * @param revision of its own data; empty if it has none
      */
-    public record LocalState(boolean aliveVoter, boolean sawQuorum, OptionalLong revision) {}
+    public record LocalState(boolean aliveVoter, OptionalLong revision) {}
 
     /**
      * The backend file that the new cluster is created from.
@@ -169,7 +168,8 @@ public final class RebuildGates {
         ClusterView cluster = now.observation().cluster();
         if (cluster.foreign().isPresent()) {
             return closed(
-                    cluster.foreign().get().describe(), cluster.foreign().get().remedy());
+                    cluster.foreign().get().describe(),
+                    cluster.foreign().get().remedy(now.manualCommands().unit()));
         }
         if (now.otherClusters().isPresent()) {
             return closed(
@@ -177,11 +177,12 @@ public final class RebuildGates {
                             + now.otherClusters().get() + ".",
                     "If it has nothing to do with this node, remove its host from ETCD_INITIAL_CLUSTER and restart"
                             + " etcd-agent. If the cluster was rebuilt there, let this node join it: "
-                            + OtherClusters.JOIN);
+                            + OtherClusters.joinCommand(now.manualCommands().unit()));
         }
         List<Peer> running = now.peers(peer -> peer.liveness() == Liveness.ALIVE);
         String stopFirst = "first stop etcd on " + (running.isEmpty() ? "this host" : labels(running))
-                + ", then repeat this command. To stop it: systemctl stop etcd";
+                + ", then repeat this command. To stop it: systemctl stop "
+                + now.manualCommands().unit();
         List<Member> serving = cluster.servingVoters();
         if (!serving.isEmpty()) {
             return closed(
@@ -200,7 +201,10 @@ public final class RebuildGates {
         return open("Running voters: " + alive + "; a quorum needs " + now.quorum() + ".");
     }
 
-    /** Only an operator can know what became of an unreachable host, or what happened while this node was down. */
+    /**
+     * Only an operator can know what became of an unreachable host, or what a quorum of the others did without this node.
+     * That this node was running all the time proves nothing: it may have been cut off.
+     */
     private static Finding membersLost(Situation now) {
         List<Peer> unreachable = now.peers(peer -> peer.voter() && peer.liveness() == Liveness.UNKNOWN);
         if (!unreachable.isEmpty()) {
@@ -211,11 +215,11 @@ public final class RebuildGates {
                     "Bring them back if you can. If they are permanently lost and stay powered off");
         }
         List<Peer> silent = now.peers(peer -> peer.voter() && peer.commitIndex().isEmpty());
-        if (silent.size() >= now.quorum() && !now.local().sawQuorum()) {
+        if (silent.size() >= now.quorum()) {
             return overridable(
                     MEMBERS_LOST,
-                    "Cannot determine whether " + labels(silent) + " accepted more writes while this node was down.",
-                    "Start etcd on every host that still has its data. If their data is lost");
+                    "Cannot determine whether " + labels(silent) + " accepted writes that this node has not received.",
+                    "Start etcd on every host that still has its data. If their data is lost, or if you intend to go back to a backup");
         }
         return open("The state of every other voter is known.");
     }
@@ -255,7 +259,7 @@ public final class RebuildGates {
                             : " Later writes, not known to be committed, are dropped: " + backlog.uncommitted() + "."));
         }
         String evidence = "Committed writes in the WAL that the database lacks: " + backlog.committed() + ".";
-        String start = "systemctl start --no-block etcd";
+        String start = "systemctl start --no-block " + now.manualCommands().unit();
         // No override is suggested before the start that makes it unnecessary has been tried.
         boolean stopped = !now.local().aliveVoter()
                 && now.observation()

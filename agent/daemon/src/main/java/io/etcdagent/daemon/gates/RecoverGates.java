@@ -35,7 +35,9 @@ public final class RecoverGates {
     /** In the order in which operators read them. */
     public static final List<Gate<Situation>> GATES = List.of(
             hard("unit-known", now -> StopGates.unitKnown(now.seen(), now.manualCommands())),
-            hard("cluster-reachable", now -> clusterReachable(now.cluster())),
+            hard(
+                    "cluster-reachable",
+                    now -> clusterReachable(now.cluster(), now.manualCommands().unit())),
             hard("member-identified", now -> memberIdentified(now.configured(), now.cluster())),
             hard("member-dead", now -> now.others(others -> memberDead(others, now.seen(), now.manualCommands()))),
             hard("quorum-without-me", now -> now.others(RecoverGates::quorumWithoutMe)),
@@ -130,15 +132,15 @@ public final class RecoverGates {
     }
 
     /** The result of member-dead on a node that is to join a rebuilt cluster while its etcd is running. */
-    public static GateView stillInOldCluster() {
+    public static GateView stillInOldCluster(String unit) {
         return closed(
                         "This node's etcd is still running, with the data of the old cluster.",
-                        "Stop it, and join the rebuilt cluster: " + OtherClusters.JOIN)
+                        "Stop it, and join the rebuilt cluster: " + OtherClusters.joinCommand(unit))
                 .of("member-dead", true, Set.of());
     }
 
     /** The member list can be trusted. This node's member need not be alive or on the list. */
-    private static Finding clusterReachable(ClusterView cluster) {
+    private static Finding clusterReachable(ClusterView cluster, String unit) {
         if (cluster.members().isPresent()
                 && cluster.listStale()
                 && cluster.foreign().isEmpty()) {
@@ -149,7 +151,7 @@ public final class RecoverGates {
                     "Without a quorum no member can be removed or added. To see whether to wait or to rebuild:"
                             + " etcd-agentctl diagnose");
         }
-        return StopGates.untrustedList(cluster, SEE_STEPS)
+        return StopGates.untrustedList(cluster, unit, SEE_STEPS)
                 .map(untrusted -> withRemedy(untrusted, SEE_STEPS))
                 .orElseGet(() -> open("Cluster "
                         + cluster.members().orElseThrow().clusterId().hex() + " has a quorum without this member."));

@@ -41,7 +41,9 @@ public final class StopGates {
     /** In the order in which operators read them. */
     public static final List<Gate<Situation>> GATES = List.of(
             hard("unit-known", now -> unitKnown(now.seen(), now.manualCommands())),
-            hard("cluster-reachable", now -> clusterReachable(now.cluster())),
+            hard(
+                    "cluster-reachable",
+                    now -> clusterReachable(now.cluster(), now.manualCommands().unit())),
             hard("all-members-started", now -> now.others(StopGates::allMembersStarted)),
             hard("others-healthy", now -> now.others(StopGates::othersHealthy)),
             hard("quorum-without-me", now -> now.others(others -> quorumWithoutMe(others, now.allowOutage()))),
@@ -166,8 +168,8 @@ public final class StopGates {
     /**
      * The member list can be trusted, this member is on it, and all members that answered belong to the same cluster.
      */
-    private static Finding clusterReachable(ClusterView cluster) {
-        Optional<Finding> explained = OtherClusters.conflict(cluster)
+    private static Finding clusterReachable(ClusterView cluster, String unit) {
+        Optional<Finding> explained = OtherClusters.conflict(cluster, unit)
                 .map(conflict -> closed(conflict.cause(), conflict.remedy()))
                 .or(() -> TlsAdvice.forClients(cluster)
                         .filter(advice -> cluster.isQuorumHiddenByTls())
@@ -175,7 +177,7 @@ public final class StopGates {
         if (explained.isPresent()) {
             return explained.get();
         }
-        Optional<Finding> untrusted = untrustedList(cluster, LOOK_AT_MEMBERS);
+        Optional<Finding> untrusted = untrustedList(cluster, unit, LOOK_AT_MEMBERS);
         if (untrusted.isPresent()) {
             return untrusted.get();
         }
@@ -219,10 +221,10 @@ public final class StopGates {
      * agent has recorded. All other gates count the members on this list, so an old list, or that of another cluster,
      * would make them worthless.
      */
-    static Optional<Finding> untrustedList(ClusterView cluster, String remedy) {
+    static Optional<Finding> untrustedList(ClusterView cluster, String unit, String remedy) {
         if (cluster.foreign().isPresent()) {
             ForeignCluster foreign = cluster.foreign().get();
-            return Optional.of(closed(foreign.describe(), foreign.remedy()));
+            return Optional.of(closed(foreign.describe(), foreign.remedy(unit)));
         }
         if (cluster.members().isEmpty()) {
             return Optional.of(closed("No member returned a member list, and none is cached.", remedy));

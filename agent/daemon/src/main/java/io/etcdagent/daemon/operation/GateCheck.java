@@ -160,7 +160,8 @@ public record GateCheck(Dependencies deps) {
         HealthObservation local = deps.freshLook().get();
         HealthObservation observation = new HealthObservation(rebuilt, local.unit(), local.unitFailure(), local.at());
         if (local.unit().filter(unit -> !unit.down()).isPresent()) {
-            return List.of(RecoverGates.stillInOldCluster());
+            return List.of(
+                    RecoverGates.stillInOldCluster(deps.unit().manualCommands().unit()));
         }
         return recoverGates(request, observation, new LockState.Free(), new RecordState.None(), cause);
     }

@@ -58,7 +58,7 @@ public final class RebuildCheck {
      * @param appliedIndex 0 if it reported none
      */
     @Json
-    public record BeforeStop(boolean aliveVoter, boolean sawQuorum, long revision, long appliedIndex) {}
+    public record BeforeStop(boolean aliveVoter, long revision, long appliedIndex) {}
 
     record Evidence(Situation situation, BeforeStop beforeStop) {
 
@@ -99,7 +99,7 @@ public final class RebuildCheck {
                 .map(list -> deps.repairs().highWater().apply(list.clusterId()))
                 .orElse(HighWater.NONE);
         List<Peer> peers = peers(cluster);
-        BeforeStop local = beforeStop.orElseGet(() -> local(observation, highWater));
+        BeforeStop local = beforeStop.orElseGet(() -> local(observation));
         DataSource source = restored.source(backup);
         DataSource localData = backup.isPresent() ? restored.source(Optional.empty()) : source;
         Set<String> memberIds = cluster.members()
@@ -139,7 +139,7 @@ public final class RebuildCheck {
                         observation,
                         otherClusters.isEmpty() ? Optional.empty() : Optional.of(OtherClusters.words(otherClusters)),
                         peers,
-                        new LocalState(local.aliveVoter(), local.sawQuorum(), positive(localRevision)),
+                        new LocalState(local.aliveVoter(), positive(localRevision)),
                         source,
                         new Lag(sameCluster ? OptionalLong.of(sourceIndex) : OptionalLong.empty(), clusterIndex),
                         walState,
@@ -163,7 +163,7 @@ public final class RebuildCheck {
                 .orElse("unknown");
     }
 
-    private BeforeStop local(HealthObservation observation, HighWater highWater) {
+    private BeforeStop local(HealthObservation observation) {
         ClusterView cluster = observation.cluster();
         Optional<MemberObservation> member = cluster.local().flatMap(cluster::of);
         Optional<MemberStatus> status = member.flatMap(MemberObservation::status);
@@ -175,8 +175,6 @@ public final class RebuildCheck {
                                         .unit()
                                         .filter(unit -> !unit.down())
                                         .isPresent()),
-                // etcd returns no status before it has had a quorum in this invocation.
-                status.isPresent() || highWater.isFromThisProcess(),
                 member.map(this::revision).orElse(0L),
                 status.map(MemberStatus::raftAppliedIndex).orElse(0L));
     }

@@ -270,13 +270,16 @@ final class RebuildOperation extends Operation {
                                 OperationState.SUCCEEDED,
                                 outcome + " Keep the lost hosts off, or their etcd disabled: together they could serve"
                                         + " the old cluster again. Stop etcd on all other hosts, then let them join"
-                                        + " one at a time: " + OtherClusters.JOIN)
+                                        + " one at a time: "
+                                        + OtherClusters.joinCommand(
+                                                deps.unit().manualCommands().unit()))
                         : Result.of(
                                 OperationState.FAILED,
                                 outcome + " But there is another cluster, " + OtherClusters.words(others)
                                         + ", and clients may write to both. Decide which one stays, stop etcd on all"
                                         + " hosts of the other, then let them join one at a time: "
-                                        + OtherClusters.JOIN));
+                                        + OtherClusters.joinCommand(
+                                                deps.unit().manualCommands().unit())));
     }
 
     /** @param manifest empty if the agent was restarted during the final cleanup */

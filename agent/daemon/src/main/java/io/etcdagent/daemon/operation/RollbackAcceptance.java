@@ -51,7 +51,8 @@ public record RollbackAcceptance(Dependencies deps, RollbackDetector detector, R
         // The first check after a restart of etcd only learns which cluster answers at each address.
         deps.cluster();
         ClusterView cluster = deps.cluster();
-        MemberList restored = restoredCluster(cluster, force);
+        MemberList restored =
+                restoredCluster(cluster, force, deps.unit().manualCommands().unit());
         boolean hasNewId = cluster.foreign().isPresent();
         try {
             Map<Member, EtcdConnection> serving = servingVoters(restored, cluster);
@@ -91,9 +92,9 @@ public record RollbackAcceptance(Dependencies deps, RollbackDetector detector, R
     }
 
     /** The cluster to accept: the only live one, and one that this node's etcd does not contradict. */
-    static MemberList restoredCluster(ClusterView cluster, boolean force) throws RequestRefused {
+    static MemberList restoredCluster(ClusterView cluster, boolean force, String unit) throws RequestRefused {
         Optional<OtherCluster> replacement = cluster.replacement();
-        Optional<OtherClusters.Conflict> conflict = OtherClusters.conflict(cluster);
+        Optional<OtherClusters.Conflict> conflict = OtherClusters.conflict(cluster, unit);
         if (replacement.isEmpty() && conflict.isPresent()) {
             throw refused(conflict.get().cause() + " " + conflict.get().remedy());
         }

@@ -56,29 +56,34 @@ final class DataCheck {
     }
 
     /** @param joining whether the agent has told etcd to join a cluster at its next start */
-    List<PreflightFinding> check(NextStart next, ClusterView cluster, boolean joining) throws IOException {
+    List<PreflightFinding> check(NextStart next, ClusterView cluster, boolean joining) {
+        try {
+            return inspect(next, cluster, joining);
+        } catch (IOException e) {
+            // etcd, as the same user, exits at this error too. A recovery must remain possible.
+            return List.of(new PreflightFinding(
+                    Kind.NO_BACKEND,
+                    "Cannot read etcd's data: " + e + ".",
+                    "Check the disk, and the owner of the data directory"));
+        }
+    }
+
+    private List<PreflightFinding> inspect(NextStart next, ClusterView cluster, boolean joining) throws IOException {
         Path configured = next.settings().walDirectory().value();
         Optional<Path> running =
                 next.running().map(settings -> settings.walDirectory().value());
         if (isHidden.test(configured)) {
             return List.of(notChecked("the agent's sandbox hides " + configured));
         }
-        try {
-            if (!next.isComplete()) {
-                return checkBehindWrapper(next, cluster, running.orElse(configured), joining);
-            }
-            if (!hasLog(configured)) {
-                return joining || isAddedToJoin(next.settings(), cluster)
-                        ? List.of()
-                        : List.of(noData(next, cluster, configured, running));
-            }
-        } catch (AccessDeniedException e) {
-            // etcd, as the same user, exits at this directory too.
-            return List.of(new PreflightFinding(
-                    Kind.NO_BACKEND,
-                    "etcd's user may not read " + e.getFile() + ".",
-                    "Correct the owner of the data directory"));
+        if (!next.isComplete()) {
+            return checkBehindWrapper(next, cluster, running.orElse(configured), joining);
         }
+        if (!hasLog(configured)) {
+            return joining || isAddedToJoin(next.settings(), cluster)
+                    ? List.of()
+                    : List.of(noData(next, cluster, configured, running));
+        }
+
         if (running.isPresent() && hasLog(running.get()) && !Files.isSameFile(running.get(), configured)) {
             return List.of(new PreflightFinding(
                     Kind.WRONG_DATA,
@@ -169,6 +174,9 @@ final class DataCheck {
         if (cluster.members().isEmpty()) {
             return "If the cluster's data is lost, run: etcd-agentctl rebuild --backup FILE. Only to create a cluster that never existed: systemctl start "
                     + next.unit();
+        }
+        if (next.running().isPresent() && cluster.members().get().voters().size() == 1) {
+            return "If its files were deleted, the running etcd has the only copy. Do not stop it before you have run: etcd-agentctl backup now. Then run: etcd-agentctl rebuild --backup FILE";
         }
         String stop = next.running().isPresent() ? "etcd-agentctl stop && " : "";
         return "If this member's data is lost, run: "

@@ -53,9 +53,9 @@ final class EtcdProgram {
             Pattern.compile("\"(?!level|ts|caller|logger|stacktrace)[\\w-]+\":\"((?:[^\"\\\\]++|\\\\.)*+)\"");
     private static final Pattern LOG_PREFIX = Pattern.compile("^[\\d-]+ [\\d:.]+ [A-Z] \\| \\S+ ");
 
-    /** Settings that only a member without data uses. Without its data, etcd would look up or reject them. */
+    /** Settings that would make this run look up its peers, use the member's files, or log in another format. */
     private static final Set<String> REMOVED =
-            Set.of("discovery-srv", "discovery-srv-name", "enable-log-rotation", "log-output", "wal-dir");
+            Set.of("discovery-srv", "discovery-srv-name", "enable-log-rotation", "log-format", "log-output", "wal-dir");
 
     private final Memo<Optional<EtcdVersion>> version = new Memo<>(Optional::isPresent);
     private final Memo<List<PreflightFinding>> validation =

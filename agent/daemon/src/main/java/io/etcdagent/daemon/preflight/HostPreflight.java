@@ -1,6 +1,7 @@
 package io.etcdagent.daemon.preflight;
 
 import io.etcdagent.daemon.cluster.ClusterView;
+import io.etcdagent.daemon.cluster.OtherClusters;
 import io.etcdagent.daemon.discovery.ConfigFile;
 import io.etcdagent.daemon.discovery.ConfigWarnings.Problem;
 import io.etcdagent.daemon.discovery.EtcdCommand;
@@ -34,9 +35,11 @@ import java.util.stream.Stream;
 /** The preflight on a real host. Thread-safe. */
 public final class HostPreflight implements Preflight {
 
-    /** What etcd-agent.service does not show the agent (ProtectHome=, PrivateTmp=), and what only etcd's unit has. */
-    public static final List<Path> SANDBOXED = Stream.of(
-                    "/home", "/root", "/run/user", "/tmp", "/var/tmp", "/run/credentials")
+    /** What only etcd's unit sees (LoadCredential=). */
+    private static final Path CREDENTIALS = Path.of("/run/credentials");
+
+    /** What etcd-agent.service does not show the agent (ProtectHome=, PrivateTmp=). */
+    public static final List<Path> SANDBOXED = Stream.of("/home", "/root", "/run/user", "/tmp", "/var/tmp")
             .map(Path::of)
             .toList();
 
@@ -95,6 +98,7 @@ public final class HostPreflight implements Preflight {
             findings.addAll(checkUnit(next));
             findings.addAll(checkForceNewCluster(next));
             findings.addAll(data.check(next, cluster, JoinSettings.isInPlace(joinFile)));
+            findings.addAll(checkNotRebuilt(next, cluster));
             if (next.isComplete()) {
                 findings.addAll(checkPeerUrls(next, cluster));
                 findings.addAll(checkIgnored(next));
@@ -109,8 +113,13 @@ public final class HostPreflight implements Preflight {
         return new PreflightReport(findings);
     }
 
+    /** Once the first directory below a sandboxed one is visible, whatever is missing in it is really missing. */
     private boolean isHidden(Path path) {
-        return sandboxed.stream().anyMatch(path::startsWith) && !Files.exists(path);
+        return path.startsWith(CREDENTIALS)
+                ? !Files.exists(path)
+                : sandboxed.stream()
+                        .filter(root -> path.startsWith(root) && !path.equals(root))
+                        .anyMatch(root -> !Files.exists(root.resolve(path.getName(root.getNameCount()))));
     }
 
     private List<PreflightFinding> checkUnit(NextStart next) {
@@ -190,6 +199,18 @@ public final class HostPreflight implements Preflight {
         try (InputStream script = Files.newInputStream(Path.of(command.program()))) {
             return text + "\n" + new String(script.readNBytes(MAX_SCRIPT_BYTES), StandardCharsets.ISO_8859_1);
         }
+    }
+
+    /** The old members could regain their quorum beside the cluster that has replaced theirs. */
+    private static List<PreflightFinding> checkNotRebuilt(NextStart next, ClusterView cluster) {
+        return OtherClusters.successor(cluster).stream()
+                .map(other -> new PreflightFinding(
+                        Kind.WRONG_DATA,
+                        "This member's cluster has no quorum and was rebuilt as " + other.describe()
+                                + ", so its start could result in two clusters.",
+                        "To go back to the old cluster, first stop etcd on the hosts of the new one. To join the new one: "
+                                + OtherClusters.joinCommand(next.unit())))
+                .toList();
     }
 
     /** The other members reach this one only at the URLs on the member list. */
@@ -304,7 +325,13 @@ public final class HostPreflight implements Preflight {
             return findings;
         }
         findings.addAll(certificates.check(next.settings(), time.now()));
-        findings.addAll(etcd.validate(next, program, files));
+        try {
+            findings.addAll(etcd.validate(next, program, files));
+        } catch (IOException e) {
+            // Whatever etcd would have said, it could not forbid a start.
+            findings.add(new PreflightFinding(
+                    Kind.NOT_VALIDATED, "etcd did not validate its settings: " + e.getMessage() + ".", "Try again"));
+        }
         return findings;
     }
 

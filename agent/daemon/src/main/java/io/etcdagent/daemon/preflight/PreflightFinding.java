@@ -30,6 +30,7 @@ public record PreflightFinding(Kind kind, String message, String remedy) {
         WRONG_DATA(Severity.HARMFUL),
         CHECK_FAILED(Severity.UNKNOWN),
         SETTINGS_REJECTED(Severity.FATAL),
+        NOT_VALIDATED(Severity.FATAL),
         RELOAD_NEEDED(Severity.FATAL),
         INVALID_CERTIFICATE(Severity.FATAL),
         NO_BACKEND(Severity.FATAL),

@@ -101,6 +101,7 @@ public final class ChildProcessUnit implements EtcdUnit {
     @Override
     public ManualCommands manualCommands() {
         return new ManualCommands(
+                "etcd",
                 "etcd-agentctl status",
                 "tail -n 50 " + logFile,
                 "etcd-agent --check-config",

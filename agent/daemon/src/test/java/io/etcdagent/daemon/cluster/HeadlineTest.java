@@ -46,7 +46,8 @@ class HeadlineTest {
         ClusterView view = sample.lostWrites("Writes were lost.").cluster().withOtherClusters(STRAY);
 
         assertTrue(view.isSplit());
-        assertHeadline(OtherClusters.conflict(view).orElseThrow().cause(), view);
+        assertHeadline(
+                OtherClusters.conflict(view, "etcd.service").orElseThrow().cause(), view);
     }
 
     @ParameterizedTest

@@ -22,6 +22,7 @@ import io.etcdagent.daemon.testing.SampleCluster;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.GateView.RetryOption;
 import java.time.Duration;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Optional;
 import java.util.OptionalLong;
@@ -35,12 +36,15 @@ class RebuildGatesTest {
             SampleCluster.of(3).readFails(1).silent(2).silent(3).listAge(Duration.ofMinutes(5));
     private Optional<String> otherClusters = Optional.empty();
     private List<Peer> peers = List.of(silent(DEAD), silent(DEAD));
-    private LocalState local = new LocalState(true, true, OptionalLong.of(41));
+    private LocalState local = new LocalState(true, OptionalLong.of(41));
     private DataSource source = new DataSource("db", 41, 50, Set.of(), Optional.empty());
     private Lag lag = new Lag(OptionalLong.of(50), 50);
     private WalState wal = new WalState.Backlog(0, 0);
     private Optional<String> damage = Optional.empty();
     private Confirmation confirmation = new Confirmation("1f", Optional.of("1f"), false);
+
+    /** The operator has confirmed that the peers are lost, unless a test is about that. */
+    private boolean lossConfirmed = true;
 
     private static Peer silent(Liveness liveness) {
         return new Peer("peer", true, liveness, OptionalLong.empty(), OptionalLong.empty());
@@ -62,7 +66,11 @@ class RebuildGatesTest {
                 damage,
                 confirmation,
                 SampleCluster.BY_HAND);
-        return Gate.closedAmong(Gate.check(RebuildGates.GATES, now, overrides));
+        Set<String> all = new HashSet<>(overrides);
+        if (lossConfirmed) {
+            all.add("members-lost");
+        }
+        return Gate.closedAmong(Gate.check(RebuildGates.GATES, now, all));
     }
 
     private void assertPasses() {
@@ -109,7 +117,7 @@ class RebuildGatesTest {
         assertNoOverrideHelps("no-quorum");
 
         peers = List.of(silent(ALIVE), silent(ALIVE));
-        local = new LocalState(false, true, OptionalLong.empty());
+        local = new LocalState(false, OptionalLong.empty());
         assertNoOverrideHelps("no-quorum");
 
         cluster = SampleCluster.of(3).noList();
@@ -126,14 +134,19 @@ class RebuildGatesTest {
 
     @Test
     void anUnreachableVoterIsNotDead() {
-        peers = List.of(silent(UNKNOWN), silent(DEAD));
+        lossConfirmed = false;
+        local = new LocalState(false, OptionalLong.of(41));
+        peers = List.of(responding(41), silent(DEAD));
+        assertPasses();
+
+        peers = List.of(responding(41), silent(UNKNOWN));
 
         assertSuggestsOverride("members-lost");
     }
 
     @Test
-    void aNodeThatWasDownCannotKnowWhatTheOthersCommitted() {
-        local = new LocalState(true, false, OptionalLong.of(41));
+    void aNodeCannotKnowWhatAQuorumOfTheOthersCommitted() {
+        lossConfirmed = false;
         assertSuggestsOverride("members-lost");
 
         cluster = SampleCluster.of(3).noList();
@@ -153,7 +166,7 @@ class RebuildGatesTest {
         assertSuggestsOverride("newest-data");
 
         fiveMembers(responding(41));
-        local = new LocalState(true, true, OptionalLong.of(42));
+        local = new LocalState(true, OptionalLong.of(42));
         assertSuggestsOverride("newest-data");
     }
 
@@ -183,7 +196,8 @@ class RebuildGatesTest {
     void aClusterThatWasRebuiltElsewhereIsJoined() {
         otherClusters = Optional.of("cluster 1f at http://127.0.0.2:2379");
 
-        assertTrue(String.valueOf(assertNoOverrideHelps("no-quorum").remedy()).endsWith(OtherClusters.JOIN));
+        assertTrue(String.valueOf(assertNoOverrideHelps("no-quorum").remedy())
+                .endsWith(OtherClusters.joinCommand(SampleCluster.BY_HAND.unit())));
     }
 
     @Test

@@ -73,7 +73,7 @@ class RestoredDataTest {
     void thePointOfNoReturnIsTheFirstRenameEvenWithoutOldData() throws IOException {
         write("data/restored-by-etcd-agent/member/db", "new");
         Manifest manifest =
-                new Manifest(new Parameters(null, "c", false), new BeforeStop(true, true, 1, 2), List.of(), 3, 4, 5);
+                new Manifest(new Parameters(null, "c", false), new BeforeStop(true, 1, 2), List.of(), 3, 4, 5);
         data().writeManifest(manifest);
         assertEquals(Optional.of(manifest), data().readManifest());
         assertFalse(data().hasRenamed(ASIDE));

@@ -48,9 +48,9 @@ class RollbackAcceptanceTest {
                 .withOtherClusters(List.of(HERE));
 
         if (accepted) {
-            assertEquals(RESTORED, RollbackAcceptance.restoredCluster(view, force));
+            assertEquals(RESTORED, RollbackAcceptance.restoredCluster(view, force, "etcd"));
         } else {
-            assertThrows(RequestRefused.class, () -> RollbackAcceptance.restoredCluster(view, force));
+            assertThrows(RequestRefused.class, () -> RollbackAcceptance.restoredCluster(view, force, "etcd"));
         }
     }
 
@@ -62,7 +62,7 @@ class RollbackAcceptanceTest {
                 restoredHere().cluster().withOtherClusters(List.of(HERE)),
                 SampleCluster.of(3).silent(2).cluster().withOtherClusters(List.of(elsewhere)),
                 restoredHere().silent(2).silent(3).cluster().withOtherClusters(List.of(HERE, elsewhere)))) {
-            assertThrows(RequestRefused.class, () -> RollbackAcceptance.restoredCluster(view, true));
+            assertThrows(RequestRefused.class, () -> RollbackAcceptance.restoredCluster(view, true, "etcd"));
         }
     }
 }

@@ -24,10 +24,12 @@ import io.etcdagent.daemon.etcd.EtcdVersion;
 import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.MemberList;
+import io.etcdagent.daemon.gates.NextStartGate;
 import io.etcdagent.daemon.preflight.PreflightFinding.Kind;
 import io.etcdagent.daemon.testing.SampleCluster;
 import io.etcdagent.daemon.testing.TestConnections;
 import io.etcdagent.daemon.time.SystemTime;
+import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.systemd.Systemctl;
 import io.etcdagent.systemd.UnitName;
 import io.etcdagent.testkit.Await;
@@ -77,6 +79,7 @@ final class HostPreflightTest {
     private final Map<String, String> variables = new LinkedHashMap<>();
     private String command = ETCD;
     private String moreProperties = "";
+    private String propertiesOfOtherUnits = "";
     private List<Path> sandboxed = List.of();
     private Optional<HostPreflight> preflight = Optional.empty();
 
@@ -129,8 +132,11 @@ final class HostPreflightTest {
         WorkingDirectory=%s
         %s
         """.formatted(command, environment, directory, moreProperties));
+        Files.writeString(directory.resolve("show-other"), "LoadState=loaded\n" + propertiesOfOtherUnits);
         if (preflight.isEmpty()) {
-            Path systemctl = Commands.script(directory.resolve("systemctl"), "cat '" + directory.resolve("show") + "'");
+            Path systemctl = Commands.script(
+                    directory.resolve("systemctl"),
+                    "cd '" + directory + "'; case $* in *etcd.service*) cat show ;; *) cat show-other ;; esac");
             EtcdDiscovery discovery =
                     new EtcdDiscovery(new Systemctl(systemctl.toString(), Duration.ofSeconds(30)), Path.of("/proc"));
             preflight = Optional.of(new HostPreflight(
@@ -298,6 +304,8 @@ final class HostPreflightTest {
     void aUnitThatSystemdCannotStartAsItIsFails() throws IOException {
         moreProperties = "NeedDaemonReload=yes";
         assertFinds(RELOAD_NEEDED);
+        propertiesOfOtherUnits = moreProperties;
+        assertFinds();
         moreProperties = "EnvironmentFiles=/no/such/file (ignore_errors=no)";
         assertFinds(SETTINGS_REJECTED);
         moreProperties = "LoadState=masked";
@@ -305,6 +313,13 @@ final class HostPreflightTest {
         moreProperties = "";
         command = "/no/such/etcd";
         assertFinds(SETTINGS_REJECTED);
+    }
+
+    @Test
+    void theLogFormatDoesNotMatter() throws IOException {
+        useConfigFile("log-format: console");
+
+        assertEquals(List.of(), check(view).restartBlockers());
     }
 
     // --- force-new-cluster ---
@@ -458,11 +473,46 @@ final class HostPreflightTest {
 
     @Test
     void whatTheSandboxHidesIsNotMissing() throws IOException {
-        sandboxed = List.of(Path.of("/hidden"));
+        sandboxed = List.of(Path.of("/hidden"), directory);
         variables.put("ETCD_DATA_DIR", "/hidden/etcd");
         variables.put("ETCD_PEER_CERT_FILE", "/hidden/peer.pem");
-
         assertFinds(NOT_CHECKED);
+
+        variables.put(
+                "ETCD_DATA_DIR",
+                Files.createDirectory(directory.resolve("visible"))
+                        .resolve("data")
+                        .toString());
+        assertFinds(NOT_CHECKED, NO_DATA);
+    }
+
+    @Test
+    void dataThatCannotBeReadPreventsARestartButNotARecovery() throws IOException {
+        Path loop = directory.resolve("loop");
+        variables.put("ETCD_DATA_DIR", Files.createSymbolicLink(loop, loop).toString());
+
+        assertFalse(NextStartGate.beforeRestart(check(view)).passed());
+        assertTrue(NextStartGate.beforeReplacement(check(view), OperationKind.RECOVER)
+                .passed());
+    }
+
+    @Test
+    void aMemberOfAClusterThatWasRebuiltMustNotStart() throws IOException {
+        MemberList rebuilt =
+                new MemberList(new ClusterId(1), view.members().orElseThrow().members());
+
+        assertFinds(
+                view.withOtherClusters(
+                        List.of(new ClusterView.OtherCluster(URI.create("http://127.0.0.1:7"), rebuilt))),
+                WRONG_DATA);
+    }
+
+    @Test
+    void aRecoveryDoesNotLeaveForceNewClusterBehind() throws IOException {
+        variables.put("ETCD_FORCE_NEW_CLUSTER", "true");
+
+        assertFalse(NextStartGate.beforeReplacement(check(view), OperationKind.RECOVER)
+                .passed());
     }
 
     // --- Peer URL and certificates ---
