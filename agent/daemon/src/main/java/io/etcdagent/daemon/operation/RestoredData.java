@@ -67,6 +67,9 @@ public final class RestoredData {
     /** More than etcd can write in that time. The result stays below 2^53, which clients in any language can hold. */
     private static final long REVISIONS_PER_MILLISECOND = 100;
 
+    /** Keeps revisions at 14 digits for 30 years, which is all that Lua clients such as APISIX print exactly. */
+    private static final Instant REVISION_EPOCH = Instant.parse("2026-01-01T00:00:00Z");
+
     /** What etcd's own guide recommends. */
     private static final long FALLBACK_BUMP = 1_000_000_000;
 
@@ -283,7 +286,7 @@ public final class RestoredData {
      * @param maxKnown the highest revision that the old cluster is known to have reached
      */
     static long targetRevision(long maxKnown, Instant now) {
-        long byClock = now.toEpochMilli() * REVISIONS_PER_MILLISECOND;
+        long byClock = Duration.between(REVISION_EPOCH, now).toMillis() * REVISIONS_PER_MILLISECOND;
         return byClock > Math.max(maxKnown, FALLBACK_BUMP) ? byClock : maxKnown + FALLBACK_BUMP;
     }
 

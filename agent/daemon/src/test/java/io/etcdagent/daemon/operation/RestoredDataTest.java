@@ -109,6 +109,7 @@ class RestoredDataTest {
         assertTrue(RestoredData.targetRevision(first, now.minusSeconds(60)) >= first + 1_000_000_000);
         assertTrue(RestoredData.targetRevision(24, Instant.ofEpochSecond(60)) > 1_000_000_000);
         assertTrue(RestoredData.targetRevision(24, Instant.parse("2999-01-01T00:00:00Z")) < 1L << 53);
+        assertTrue(RestoredData.targetRevision(24, Instant.parse("2050-01-01T00:00:00Z")) < 100_000_000_000_000L);
     }
 
     @Test
