@@ -188,8 +188,9 @@ fetch_etcd() {
 # empty module, because its own module has replacements that "go install" refuses.
 build_etcd() (
     # A fixed version, because the newest is not always complete in the module proxy.
-    local minor=$1 version=v3.6.17 work
-    [ "$minor" = 3.6 ] && have go || return 1
+    local minor=$1 version work
+    case $minor in 3.6) version=v3.6.17 ;; 3.7) version=v3.7.4 ;; *) return 1 ;; esac
+    have go || return 1
     say "Building etcd $minor from its source"
     work=$(mktemp -d "$cache/fetch.XXXXXX")
     trap 'chmod -R u+w "$work"; rm -rf "$work"' EXIT

@@ -16,8 +16,8 @@ and the package on hosts with a real systemd, with etcd 3.4 and 3.5. This takes 
 longer if the native program has to be compiled again.
 
   --all        also run the longer tests: every Java test, and the usual ones with etcd 3.4 on the newest JDK here;
-               every case of the fault matrix; every host scenario, five hosts, and etcd 3.3 and 3.6; problems that
-               operators have reported; two quickstarts at once, and one that is interrupted. Half an hour.
+               every case of the fault matrix; every host scenario, five hosts, and etcd 3.3, 3.6 and 3.7; problems
+               that operators have reported; two quickstarts at once, and one that is interrupted. Half an hour.
   --job NAME   run only this job of the last run again, in this terminal, on the source as it is now. The fault matrix,
                the quickstart and the tests on hosts use what the jobs build and packages have built, so run these
                first after a change.
@@ -54,6 +54,7 @@ all     hosts  all-debian      30  root,packages,fetch
 always  hosts  kubespray        7  root,packages,fetch
 all     hosts  five-hosts      10  root,packages,fetch
 all     hosts  etcd-3.3         6  root,packages,fetch
+all     hosts  etcd-3.7         9  root,packages,fetch
 all     hosts  cases            9  root,packages,fetch
 all     any    faults          26  build,fetch
 short   hosts  quickstart       4  build,fetch
@@ -126,9 +127,10 @@ job_five-hosts() {
     on_hosts_with 3.6 --layout kubespray --hosts 5 rolling_restart_under_load agents_killed_in_three_phases_of_a_rollout
 }
 job_etcd-3.3() { on_hosts_with 3.3 rolling_restart_under_load; }
+job_etcd-3.7() { on_hosts_with 3.7 rolling_restart_under_load; }
 
 # on_hosts_with ETCD ARGUMENTS…: for versions of etcd that are not available everywhere. 3.3 is in an old distribution,
-# which mirrors will remove some day, and compiling 3.6 needs Go.
+# which mirrors will remove some day, and compiling 3.6 or 3.7 needs Go.
 on_hosts_with() { if etcd_directory "$1"; then on_hosts --etcd "$@"; else return "$nothing_run"; fi; }
 
 job_cases() { bash "$out/packages/packaging/hosts/cases.sh" "$@"; }

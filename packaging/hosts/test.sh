@@ -21,7 +21,7 @@ first.
 
   --all            also run the long scenarios in long.sh, which takes about 10 minutes
   SCENARIO…        run only these, without "scenario_", in the order of --list
-  --etcd VERSION   3.3, 3.4, 3.5 or 3.6; the default is 3.4, which the hosts already have
+  --etcd VERSION   3.3 to 3.7; the default is 3.4, which the hosts already have
   --layout NAME    set up etcd like Debian's package (debian, the default) or like Kubespray (kubespray)
   --hosts N        number of hosts, from 3 to 5; the default is 3
   --limit MINUTES  limit for the whole run; what has not run by then counts as failed; the default is 40
