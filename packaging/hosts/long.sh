@@ -262,6 +262,20 @@ scenario_cluster_rebuilt_from_a_backup() {
         must rebuild --backup /srv/elsewhere.db && must lost_is_what_was_announced && must is_as_before
 }
 
+# A member that is behind drops the others from the cluster. They have the only copies of the last writes.
+scenario_writes_that_a_fork_has_dropped_are_rebuilt() {
+    must on host3 systemctl stop etcd && must has_new_writes || return 1
+    printf 'ETCD_FORCE_NEW_CLUSTER=true\n' >>"$(host_root host3)$(settings_file)"
+    must on host3 systemctl start etcd && must await 60 is_diagnosed host1 'has writes that the cluster lacks' &&
+        must ends_with 3 ctl host1 recover --yes || return 1
+    # shellcheck disable=SC2016 # for sed
+    must on host3 sed -i '$d' "$(settings_file)" && must on host3 systemctl stop etcd && must rebuild &&
+        must ends_with 0 patiently_at host1 get /noted/30 && must says kept && must is_as_before
+}
+
+has_new_writes() { local n; for n in $(seq 30); do patiently_at host1 put "/noted/$n" kept >/dev/null || return 1; done; }
+is_diagnosed() { api "$1" /v1/diagnosis | grep -qF "$2"; }
+
 # destroy_disks HOST…: destroys the disks of these hosts at the same time, while somebody writes. The hosts then boot
 # with new disks, and with etcd stopped.
 destroy_disks() {

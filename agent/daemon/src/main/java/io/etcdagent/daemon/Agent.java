@@ -239,7 +239,7 @@ final class Agent implements AutoCloseable {
         // What stops and starts this node's member.
         Preflight hostPreflight = platform.preflight(config, HostPreflight.SANDBOXED);
         Supplier<PreflightReport> preflight = () -> hostPreflight.check(cluster());
-        preflightMonitor = new PreflightMonitor(() -> journal.excuse(preflight.get()), time);
+        preflightMonitor = new PreflightMonitor(() -> journal.excuse(preflight.get()), this::cluster, time);
         Diagnostics diagnostics = new Diagnostics(
                 identity,
                 unit,

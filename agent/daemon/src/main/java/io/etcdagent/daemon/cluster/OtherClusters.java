@@ -228,7 +228,7 @@ public final class OtherClusters implements AutoCloseable {
                     "This node's cluster has no quorum, but another one is live: " + others + ".",
                     own.foreign().isPresent()
                             ? "If the cluster was restored or recreated on purpose: " + RollbackDetector.ACCEPT
-                                    + ". Otherwise start etcd on the other hosts"
+                                    + ". Otherwise stop etcd here, then start it on the other hosts"
                             : "If the cluster was rebuilt there, let this node join it: " + joinCommand(unit)));
         }
         boolean hasQuorum = !own.servingVoters().isEmpty();

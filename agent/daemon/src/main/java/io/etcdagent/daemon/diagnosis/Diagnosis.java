@@ -159,9 +159,10 @@ final class Diagnosis {
         RecoveryAdvice recovery = failure.recovery();
         if (recovery == RecoveryAdvice.MENDS) {
             DiskEvidence.walWords(evidence).ifPresent(reasons::add);
-            next.addAll(NextSteps.replace(evidence));
+            boolean ahead = DiskEvidence.isAheadOfCluster(evidence);
+next.addAll(ahead ? NextSteps.keepOrReplace(evidence) : NextSteps.replace(evidence));
             // No agent replaces a member unless everything that the diagnosis needs was seen to hold.
-            recovery = found.outcomes().stream().allMatch(Outcome::holds) ? recovery : RecoveryAdvice.HUMAN;
+            recovery = !ahead && found.outcomes().stream().allMatch(Outcome::holds) ? recovery : RecoveryAdvice.HUMAN;
         }
         return new FindingView(
                 failure.id(),

@@ -32,7 +32,7 @@ final class NextSteps {
     /** Starts etcd, unless that could bootstrap an empty cluster, or revive one that was rebuilt. */
     static String start(Evidence evidence) {
         if (OtherClusters.successor(evidence.cluster()).isPresent()) {
-            return "Do not start it: its cluster was rebuilt. To join the new one: "
+            return "Another cluster has taken the place of this one. To go back to this one, stop etcd on the hosts of the other, then run here: etcd-agentctl start. To join the other: "
                     + OtherClusters.joinCommand(evidence.node().unitName());
         }
         if (!DiskEvidence.dataPresent(evidence).fails()) {
@@ -52,7 +52,18 @@ final class NextSteps {
                         + ". Only to create a new cluster: systemctl start --no-block {unit}";
     }
 
-    /** Replaces the local member, whose data is unusable. */
+    /** For a member that has committed entries which the serving cluster lacks, as after force-new-cluster on a stale one. */
+static List<String> keepOrReplace(Evidence evidence) {
+    String serving = evidence.cluster().servingVoters().stream().map(Member::name).collect(Collectors.joining(", "));
+    List<String> steps = new ArrayList<>(List.of(
+        "This member has writes that the cluster lacks. To keep them, and lose what the cluster has accepted since, run on the hosts of " + serving + ": systemctl stop {unit}",
+        "Then here: etcd-agentctl rebuild",
+        "Only to give up this member's writes instead, take the following steps."));
+    steps.addAll(replace(evidence, RECOVER + " --override data-unusable --reason 'writes given up'"));
+    return steps;
+}
+
+/** Replaces the local member, whose data is unusable. */
     static List<String> replace(Evidence evidence) {
         return replace(evidence, RECOVER);
     }

@@ -363,7 +363,7 @@ final class OperationRun {
 
     static String heldDownMessage(String member, String cause) {
         return member + " was not started and stays down, and no other member is stopped meanwhile. " + cause
-                + ". Then run: etcd-agentctl start";
+                + ". Once it can start, run: etcd-agentctl start";
     }
 
     // ---- the disruption record ----

@@ -121,7 +121,7 @@ final class RecoverOperation extends Operation {
         }
         Optional<MemberList> previous = deps.cluster().members();
         run.failureCause(() -> cause);
-        run.say("joining the rebuilt cluster " + rebuilt.get().clusterId().hex());
+        run.say("joining cluster " + rebuilt.get().clusterId().hex());
         clusters.belongTo(rebuilt.get());
         deps.repairs().configuredNode().get().ifPresent(node -> run.setMember(node.cluster(), node.member()));
         return previous;

@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.operation;
 
+import java.nio.file.FileSystemException;
 import io.avaje.jsonb.Json;
 import io.etcdagent.daemon.coordination.CoordinationException;
 import io.etcdagent.daemon.coordination.VersionedJson;
@@ -185,8 +186,7 @@ public final class RestoredData {
                     obstacle(info));
         } catch (IOException | CorruptionException unusable) {
             return DataSource.unreadable("There is no usable data: " + describe(unusable) + "."
-                    + (backup.isPresent()
-                            ? " The agent reads what etcd's user may read, and sees nothing of /tmp, /home and"
+                    + (backup.isPresent() && unusable instanceof FileSystemException ? " The agent reads what etcd's user may read, and sees nothing of /tmp, /home and"
                                     + " /root."
                             : ""));
         }

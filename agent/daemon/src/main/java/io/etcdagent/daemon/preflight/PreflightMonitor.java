@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.preflight;
 
+import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.time.Loop;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.protocol.HealthReport.CheckState;
@@ -23,15 +24,18 @@ public final class PreflightMonitor implements AutoCloseable {
     /** At boot, etcd's disk may be mounted after this agent has started. */
     private static final Duration INITIAL_DELAY = Duration.ofSeconds(30);
 
-    private final Supplier<PreflightReport> preflight;
+    /** A critical finding degrades the node, which must end soon after the repair. */
+private static final Duration CRITICAL_INTERVAL = Duration.ofSeconds(2);
+
+private final Supplier<PreflightReport> preflight;
+private final Supplier<ClusterView> cluster;
     private final Loop loop;
     private final AtomicReference<Optional<CompletableFuture<Void>>> requested =
             new AtomicReference<>(Optional.empty());
-    private volatile Optional<PreflightReport> latest = Optional.empty();
+    private volatile Optional<CheckView> latest = Optional.empty();
     private boolean isFirstRound = true;
 
-    public PreflightMonitor(Supplier<PreflightReport> preflight, Time time) {
-        this.preflight = preflight;
+    public PreflightMonitor(Supplier<PreflightReport> preflight, Supplier<ClusterView> cluster, Time time) { this.preflight = preflight; this.cluster = cluster;
         this.loop = new Loop("preflight", this::poll, time);
     }
 
@@ -46,10 +50,11 @@ public final class PreflightMonitor implements AutoCloseable {
         if (skip) {
             return INITIAL_DELAY;
         }
-        latest = Optional.of(preflight.get());
+        CheckView view = view(preflight.get(), cluster.get());
+latest = Optional.of(view);
         request.ifPresent(done -> done.complete(null));
         // A warning must not outlast its repair by minutes.
-        return latest.orElseThrow().restartBlockers().isEmpty() ? INTERVAL : INITIAL_DELAY;
+        return switch (view.state()) { case OK -> INTERVAL; case CRITICAL -> CRITICAL_INTERVAL; case WARNING, UNKNOWN -> INITIAL_DELAY; };
     }
 
     /** Requests a check that begins after this call. Concurrent callers share it. */
@@ -63,15 +68,17 @@ public final class PreflightMonitor implements AutoCloseable {
 
     /** The health check {@code next-start}; empty until the first preflight has ended. */
     public Optional<CheckView> check() {
-        return latest.map(PreflightMonitor::view);
+        return latest;
     }
 
-    private static CheckView view(PreflightReport report) {
-        List<PreflightFinding> blockers = report.restartBlockers();
+    static CheckView view(PreflightReport report, ClusterView cluster) {
+List<PreflightFinding> blockers = report.restartBlockers();
+// A member that serves from deleted files looks healthy, but what it acknowledges is on no disk.
+boolean servesWithoutData = cluster.local().flatMap(cluster::status).isPresent() && blockers.stream().anyMatch(finding -> finding.kind() == PreflightFinding.Kind.NO_DATA);
+CheckState state = servesWithoutData ? CheckState.CRITICAL : CheckState.WARNING;
         return new CheckView(
                 PreflightReport.ID,
-                blockers.isEmpty() ? CheckState.OK : CheckState.WARNING,
-                report.summary(blockers),
+                blockers.isEmpty() ? CheckState.OK : state, report.summary(blockers),
                 (double) blockers.size(),
                 0.0,
                 "count",
