@@ -145,7 +145,7 @@ public final class NewConnectionProbe implements HealthMonitor.FollowUp {
         for (int attempt = 0; attempt < 2; attempt++) {
             try {
                 // With TLS 1.3, a rejected client certificate only shows after the handshake.
-                http.get(url.get(), "/version", TIMEOUT);
+                http.probe(url.get(), "/version", TIMEOUT);
                 return Optional.empty();
             } catch (EtcdHttp.ConnectionAbortedException e) {
                 log.debug("{} aborted the connection: {}", url.get(), e.getMessage());

@@ -74,6 +74,20 @@ public final class EtcdHttp {
      * @throws IOException with a message for operators
      */
     public Answer get(URI endpoint, String path, Duration timeout) throws IOException {
+        return read(exchange(endpoint, path, timeout, MOST_BYTES + 1));
+    }
+
+    /**
+     * Like {@link #get}, but returns as soon as the response begins. On its peer port, etcd can take seconds to close the
+     * connection after a response.
+     */
+    public void probe(URI endpoint, String path, Duration timeout) throws IOException {
+        if (exchange(endpoint, path, timeout, 1).length == 0) {
+            throw new IOException("the connection was closed without a response");
+        }
+    }
+
+    private byte[] exchange(URI endpoint, String path, Duration timeout, int maxBytes) throws IOException {
         if (Thread.currentThread().isInterrupted()) {
             throw new InterruptedIOException("this agent is shutting down");
         }
@@ -84,7 +98,7 @@ public final class EtcdHttp {
             Socket socket = connect(plain, endpoint);
             String request = "GET " + path + " HTTP/1.0\r\nHost: " + endpoint.getRawAuthority() + "\r\n\r\n";
             send(socket, request);
-            return read(socket.getInputStream().readNBytes(MOST_BYTES + 1));
+            return socket.getInputStream().readNBytes(maxBytes);
         } catch (UnknownHostException unknown) {
             throw new IOException("no address is known for host " + UrlHost.of(endpoint), unknown);
         } catch (IOException failure) {

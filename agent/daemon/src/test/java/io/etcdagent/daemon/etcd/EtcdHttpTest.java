@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.etcd;
 
+import static org.junit.jupiter.api.Assertions.assertDoesNotThrow;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
@@ -95,6 +96,13 @@ class EtcdHttpTest {
         dripping(head);
 
         assertEquals("no answer within 500 ms", failure(Duration.ofMillis(500)));
+    }
+
+    @Test
+    void aProbeDoesNotWaitForTheConnectionToClose() {
+        dripping("HTTP/1.0 200 OK\r\n\r\n".getBytes(StandardCharsets.US_ASCII));
+
+        assertDoesNotThrow(() -> http.probe(url(), "/x", Duration.ofSeconds(10)));
     }
 
     /** One TLS record takes many reads, and the socket's read timeout starts again with each of them. */
