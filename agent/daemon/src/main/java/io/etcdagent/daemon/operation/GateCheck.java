@@ -107,6 +107,28 @@ public record GateCheck(Dependencies deps) {
 
     /** Checks the gates that an operation would have to pass now, without taking the lock. */
     List<GateView> dryRun(OperationRequest request) {
+        return withNextStart(request, withoutLock(request));
+    }
+
+    /**
+     * Adds the gate next-start. A restart checks it once before its stop, because it takes longer than all other gates, and
+     * what goes wrong after that is found by the check before the start.
+     */
+    private List<GateView> withNextStart(OperationRequest request, List<GateView> others) {
+        List<GateView> gates = new ArrayList<>(others);
+        if (request.kind() == OperationKind.RESTART || request.kind() == OperationKind.REBOOT_LOCK) {
+            gates.add(NextStartGate.beforeRestart(deps.preflight().get()));
+        }
+        return gates;
+    }
+
+    /** The gates that fail now, to refuse a request before it becomes an operation. That checks next-start itself. */
+    List<GateView> failing(OperationRequest request) {
+        List<GateView> failed = Gate.closedAmong(withoutLock(request));
+        return failed.isEmpty() ? failed : Gate.closedAmong(withNextStart(request, failed));
+    }
+
+    private List<GateView> withoutLock(OperationRequest request) {
         HealthObservation seen = deps.freshLook().get();
         LockState lockState;
         RecordState recordState;
@@ -142,14 +164,16 @@ public record GateCheck(Dependencies deps) {
         if (recordWritten) {
             recordState = recordState.onceWrittenBy(run.id());
         }
-        return recovers
-                ? recoverGates(run.request(), seen, lockState, recordState, run.failureCause(() -> cause(seen)))
-                : stopGates(
-                        run.request(),
-                        seen,
-                        lockState,
-                        recordState,
-                        Optional.of(run.node().member()));
+        if (recovers) {
+            return recoverGates(run.request(), seen, lockState, recordState, run.failureCause(() -> cause(seen)));
+        }
+        List<GateView> gates = stopGates(
+                run.request(),
+                seen,
+                lockState,
+                recordState,
+                Optional.of(run.node().member()));
+        return recordWritten ? gates : withNextStart(run.request(), gates);
     }
 
     /**
@@ -193,7 +217,6 @@ public record GateCheck(Dependencies deps) {
                         deps.unit().manualCommands()),
                 overrides(request)));
         if (request.kind() == OperationKind.RESTART || request.kind() == OperationKind.REBOOT_LOCK) {
-            gates.add(NextStartGate.beforeRestart(deps.preflight().get()));
             gates.add(PeerTlsGate.check(seen.cluster(), deps.unit().name()));
         } else if (request.kind() == OperationKind.DEFRAGMENT) {
             gates.add(DiskSpaceGate.forLocalMember(

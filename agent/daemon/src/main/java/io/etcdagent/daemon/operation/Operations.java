@@ -3,7 +3,6 @@ package io.etcdagent.daemon.operation;
 import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.gates.ConfiguredMember;
-import io.etcdagent.daemon.gates.Gate;
 import io.etcdagent.daemon.operation.Operation.Result;
 import io.etcdagent.daemon.operation.RequestRefused.Why;
 import io.etcdagent.daemon.time.Deadline;
@@ -320,7 +319,7 @@ public final class Operations implements AutoRecovery.Requests, AutoCloseable {
      */
     @Override
     public List<GateView> closedGates(OperationRequest request) {
-        List<GateView> closed = Gate.closedAmong(deps.gates().dryRun(request));
+        List<GateView> closed = deps.gates().failing(request);
         boolean waitsForItsTurn = closed.stream().anyMatch(gate -> gate.name().equals("lock-held"))
                 && closed.stream().noneMatch(gate -> gate.name().equals("cluster-reachable"));
         return waitsForItsTurn ? List.of() : closed;

@@ -41,6 +41,9 @@ final class DataCheck {
     /** The metadata follows the checksum at the beginning of each segment. */
     private static final int MAX_HEADER_RECORDS = 3;
 
+    /** The beginning of a log is the same whether or not etcd runs, and the kernel takes 10 ms to list its locks. */
+    private static final LockTable NO_LOCKS = new LockTable(Path.of("/dev/null"));
+
     private final AtomicFile lastWalDirectory;
     private final Predicate<Path> isHidden;
 
@@ -220,7 +223,7 @@ final class DataCheck {
 
     /** Empty if the log is corrupt, in which case etcd exits without harm. */
     private static Optional<WalRecord.Metadata> metadata(Path directory) throws IOException {
-        try (WalReader reader = WalReader.open(directory, LockTable.ofKernel())) {
+        try (WalReader reader = WalReader.open(directory, NO_LOCKS)) {
             for (int i = 0; i < MAX_HEADER_RECORDS; i++) {
                 if (reader.next().orElse(null) instanceof WalRecord.Metadata metadata) {
                     return Optional.of(metadata);

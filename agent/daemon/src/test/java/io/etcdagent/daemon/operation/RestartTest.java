@@ -179,8 +179,8 @@ final class RestartTest {
 
     @ParameterizedTest
     @EnumSource(names = {"FORCE_NEW_CLUSTER", "CHECK_FAILED", "SETTINGS_REJECTED"})
-    void aNextStartThatGoesBadAtTheLastMomentPreventsTheStop(PreflightFinding.Kind kind) throws Exception {
-        beside.put("arm", () -> unit.setPreflight(kind));
+    void aNextStartThatGoesBadWhileTheRestartIsQueuedPreventsTheStop(PreflightFinding.Kind kind) throws Exception {
+        beside.put("write check", () -> unit.setPreflight(kind));
 
         OperationView ended = restart();
 
