@@ -9,6 +9,7 @@ import java.util.Locale;
 import java.util.Optional;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
+import java.util.stream.IntStream;
 
 /**
  * The log of one etcd process: how far it got, and why it exited. It depends only on the order in which etcd starts
@@ -56,6 +57,9 @@ record EtcdRun(List<String> lines) {
 
     private static final Pattern MEMBERSHIP_CHANGE = Pattern.compile(
             "\"msg\":\"(?:added|removed|updated) member\"|(?:^|membership: )(?:added|removed|updated) member ");
+
+    /** A peer may tell etcd of its removal before etcd applies it. */
+    private static final Pattern REMOVED = Pattern.compile("has been permanently removed from the cluster");
 
     /** Only zap's time: capnslog writes no time zone. */
     private static final Pattern TIME = Pattern.compile("^\\{\"level\":\"\\w+\",\"ts\":\"([^\"]+)\"");
@@ -106,7 +110,11 @@ record EtcdRun(List<String> lines) {
     List<String> sinceMembershipChange() {
         int change = lastIndexOf(MEMBERSHIP_CHANGE, lines);
         // etcd may still apply entries while it shuts down.
-        int exit = exitLine().map(lines::indexOf).orElse(lines.size());
+        int exit = IntStream.range(0, lines.size())
+                .filter(i -> EXITS.matcher(lines.get(i)).find()
+                        || REMOVED.matcher(lines.get(i)).find())
+                .findFirst()
+                .orElse(lines.size());
         return lines.subList(Math.min(change + 1, exit), lines.size());
     }
 

@@ -418,6 +418,10 @@ final class DiagnosisTest {
         assertMends("removed", ended(3, 0).cluster(seen -> seen.removed(1)).logged(REMOVED));
         assertMends("removed", ended(3, 0).cluster(seen -> seen.removed(1)));
         assertRuledOut(
+                "removed",
+                "is on the member list",
+                assertFound("", ended(3, 0).logged(REMOVED, "{\"level\":\"info\",\"msg\":\"removed member\"}")));
+        assertRuledOut(
                 "removed", "is on the member list", assertFound("", ended(3, 0).logged(REMOVED)));
         assertFound(
                 "removed",
