@@ -1,0 +1,30 @@
+package io.etcdagent.systemd;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+
+/** The systemd of the test hosts has no soft reboot, so this checks the unit's pattern against systemctl's format. */
+final class RebootLockUnitTest {
+
+    @ParameterizedTest
+    @CsvSource({"reboot.target, true", "kexec.target, true", "soft-reboot.target, false", "poweroff.target, false"})
+    void onlyARebootThatChangesTheBootIdTakesTheLock(String target, boolean expected) throws IOException {
+        String unit = Files.readString(Path.of("src/main/units/etcd-agent-reboot-lock.service"));
+        Matcher grep = Pattern.compile("list-jobs \\| grep -qE \"([^\"]+)\"").matcher(unit);
+        assertTrue(grep.find());
+
+        assertEquals(
+                expected,
+                Pattern.compile(grep.group(1))
+                        .matcher("412 " + target + " start waiting")
+                        .find());
+    }
+}
