@@ -160,7 +160,7 @@ final class Diagnosis {
         if (recovery == RecoveryAdvice.MENDS) {
             DiskEvidence.walWords(evidence).ifPresent(reasons::add);
             boolean ahead = DiskEvidence.isAheadOfCluster(evidence);
-next.addAll(ahead ? NextSteps.keepOrReplace(evidence) : NextSteps.replace(evidence));
+            next.addAll(ahead ? NextSteps.keepOrReplace(evidence) : NextSteps.replace(evidence));
             // No agent replaces a member unless everything that the diagnosis needs was seen to hold.
             recovery = !ahead && found.outcomes().stream().allMatch(Outcome::holds) ? recovery : RecoveryAdvice.HUMAN;
         }

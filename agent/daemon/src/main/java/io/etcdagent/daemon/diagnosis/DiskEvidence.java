@@ -1,6 +1,5 @@
 package io.etcdagent.daemon.diagnosis;
 
-import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.ClusterView.ForeignCluster;
 import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
@@ -8,6 +7,7 @@ import io.etcdagent.daemon.cluster.RollbackDetector.Mark;
 import io.etcdagent.daemon.diagnosis.Evidence.Outcome;
 import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.etcd.MemberId;
+import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.etcd.MemberStatus;
 import io.etcdagent.datadir.wal.WalDamage;
 import io.etcdagent.datadir.wal.WalDamage.Kind;
@@ -257,16 +257,20 @@ record DiskEvidence(
     }
 
     /** Whether the local log has committed entries beyond those of all other members of its cluster, which has a quorum. */
-static boolean isAheadOfCluster(Evidence evidence) {
-    ClusterView cluster = evidence.cluster();
-    WalSummary log = evidence.disk().flatMap(DiskEvidence::wal).orElse(null);
-    if (log == null || cluster.servingVoters().stream().allMatch(evidence::isLocal)) { return false; }
-    boolean sameCluster = log.identity().map(owner -> new ClusterId(owner.clusterId())).equals(cluster.members().map(MemberList::clusterId));
-    long commit = log.hardState().map(WalSummary.HardState::commit).orElse(0L);
-    return sameCluster && Long.compareUnsigned(cluster.newestEntry(), commit) < 0;
-}
+    static boolean isAheadOfCluster(Evidence evidence) {
+        ClusterView cluster = evidence.cluster();
+        WalSummary log = evidence.disk().flatMap(DiskEvidence::wal).orElse(null);
+        if (log == null || cluster.servingVoters().stream().allMatch(evidence::isLocal)) {
+            return false;
+        }
+        boolean sameCluster = log.identity()
+                .map(owner -> new ClusterId(owner.clusterId()))
+                .equals(cluster.members().map(MemberList::clusterId));
+        long commit = log.hardState().map(WalSummary.HardState::commit).orElse(0L);
+        return sameCluster && Long.compareUnsigned(cluster.newestEntry(), commit) < 0;
+    }
 
-private static String endOf(WalSummary log) {
+    private static String endOf(WalSummary log) {
         return "Its log on the disk ends with entry " + number(log.startsUpTo()) + " of term "
                 + number(log.startsUpToTerm());
     }

@@ -53,17 +53,19 @@ final class NextSteps {
     }
 
     /** For a member that has committed entries which the serving cluster lacks, as after force-new-cluster on a stale one. */
-static List<String> keepOrReplace(Evidence evidence) {
-    String serving = evidence.cluster().servingVoters().stream().map(Member::name).collect(Collectors.joining(", "));
-    List<String> steps = new ArrayList<>(List.of(
-        "This member has writes that the cluster lacks. To keep them, and lose what the cluster has accepted since, run on the hosts of " + serving + ": systemctl stop {unit}",
-        "Then here: etcd-agentctl rebuild",
-        "Only to give up this member's writes instead, take the following steps."));
-    steps.addAll(replace(evidence, RECOVER + " --override data-unusable --reason 'writes given up'"));
-    return steps;
-}
+    static List<String> keepOrReplace(Evidence evidence) {
+        String serving =
+                evidence.cluster().servingVoters().stream().map(Member::name).collect(Collectors.joining(", "));
+        List<String> steps = new ArrayList<>(List.of(
+                "This member has writes that the cluster lacks. To keep them, and lose what the cluster has accepted since, run on the hosts of "
+                        + serving + ": systemctl stop {unit}",
+                "Then here: etcd-agentctl rebuild",
+                "Only to give up this member's writes instead, take the following steps."));
+        steps.addAll(replace(evidence, RECOVER + " --override data-unusable --reason 'writes given up'"));
+        return steps;
+    }
 
-/** Replaces the local member, whose data is unusable. */
+    /** Replaces the local member, whose data is unusable. */
     static List<String> replace(Evidence evidence) {
         return replace(evidence, RECOVER);
     }

@@ -157,7 +157,8 @@ final class MemberStart {
         String started = kind == OperationKind.START ? " started" : " restarted";
         if (!failed.isEmpty() && !StartGates.isMismatch(failed)) {
             return Result.unfinished(
-                    prefix + label + " was" + started + ", but is not healthy. " + cause(deps, failed)
+                    prefix + label + " was" + started + ", but is not healthy (" + Gate.joinedNames(failed) + "). "
+                            + cause(deps, failed)
                             + " The agent keeps starting etcd, and no other member is stopped meanwhile. To work on it by hand: systemctl stop etcd-agent etcd-agent-rescue.timer",
                     failed);
         }
@@ -189,7 +190,7 @@ final class MemberStart {
                 .map(finding -> "Diagnosis " + finding.id() + ": " + finding.diagnosis()
                         + (finding.evidence() == null ? "" : " etcd logged: " + finding.evidence() + ".")
                         + " For the next steps, run: etcd-agentctl diagnose.")
-                .orElseGet(() -> "It fails " + Gate.summary(failed) + ".");
+                .orElseGet(() -> failed.get(0).evidence());
     }
 
     /** Whether etcd has exited again, some time after it was first found to be down. */

@@ -48,15 +48,17 @@ record RebuiltCluster(Dependencies deps, ClusterView cluster) {
     }
 
     /**
- * However intact the local data is, the new cluster cannot use it. Without a record, no rebuild has made that cluster,
- * so nobody has accepted the loss of this data: it may be an old snapshot that was restored by hand.
- */
-FailureCause cause() {
-if (readRecord().isEmpty() && hasForeignData()) {
-    return new FailureCause.OperatorDecision("cluster-replaced",
-        "Cluster " + cluster.members().orElseThrow().clusterId().hex() + " was not made by etcd-agentctl rebuild, and may lack writes that this node's data has.",
-        "To keep this node's cluster, stop etcd on the hosts of the other one, then run here: etcd-agentctl start. To give up this node's data: etcd-agentctl recover --yes --override data-unusable --reason 'restored by hand'");
-}
+     * However intact the local data is, the new cluster cannot use it. Without a record, no rebuild has made that cluster,
+     * so nobody has accepted the loss of this data: it may be an old snapshot that was restored by hand.
+     */
+    FailureCause cause() {
+        if (readRecord().isEmpty() && hasForeignData()) {
+            return new FailureCause.OperatorDecision(
+                    "cluster-replaced",
+                    "Cluster " + cluster.members().orElseThrow().clusterId().hex()
+                            + " was not made by etcd-agentctl rebuild, and may lack writes that this node's data has.",
+                    "To keep this node's cluster, stop etcd on the hosts of the other one, then run here: etcd-agentctl start. To give up this node's data: etcd-agentctl recover --yes --override data-unusable --reason 'restored by hand'");
+        }
         return new FailureCause.RepairedByRecovery(
                 "cluster-rebuilt",
                 "The cluster was rebuilt as "
@@ -76,7 +78,7 @@ if (readRecord().isEmpty() && hasForeignData()) {
         if (record.isEmpty()) {
             return Optional.of("Cannot determine whether this node's old data (revision " + local.revision()
                     + ") has writes that the cluster lacks; keep the old data.");
-}
+        }
         long lostWrites = 0;
         try {
             WalWrites wal = data.readWal();

@@ -1,6 +1,5 @@
 package io.etcdagent.daemon.operation;
 
-import java.nio.file.FileSystemException;
 import io.avaje.jsonb.Json;
 import io.etcdagent.daemon.coordination.CoordinationException;
 import io.etcdagent.daemon.coordination.VersionedJson;
@@ -24,6 +23,7 @@ import io.etcdagent.systemd.Command;
 import java.io.IOException;
 import java.net.URI;
 import java.nio.file.AccessDeniedException;
+import java.nio.file.FileSystemException;
 import java.nio.file.Files;
 import java.nio.file.LinkOption;
 import java.nio.file.NoSuchFileException;
@@ -186,7 +186,8 @@ public final class RestoredData {
                     obstacle(info));
         } catch (IOException | CorruptionException unusable) {
             return DataSource.unreadable("There is no usable data: " + describe(unusable) + "."
-                    + (backup.isPresent() && unusable instanceof FileSystemException ? " The agent reads what etcd's user may read, and sees nothing of /tmp, /home and"
+                    + (backup.isPresent() && unusable instanceof FileSystemException
+                            ? " The agent reads what etcd's user may read, and sees nothing of /tmp, /home and"
                                     + " /root."
                             : ""));
         }

@@ -206,7 +206,8 @@ public final class HostPreflight implements Preflight {
         return OtherClusters.successor(cluster).stream()
                 .map(other -> new PreflightFinding(
                         Kind.WRONG_DATA,
-                        "This member's cluster has no quorum, and " + other.describe() + " has taken its place, so a start could result in two clusters.",
+                        "This member's cluster has no quorum, and " + other.describe()
+                                + " has taken its place, so a start could result in two clusters.",
                         "To go back to the old cluster, first stop etcd on the hosts of the new one. To join the new one: "
                                 + OtherClusters.joinCommand(next.unit())))
                 .toList();

@@ -25,17 +25,19 @@ public final class PreflightMonitor implements AutoCloseable {
     private static final Duration INITIAL_DELAY = Duration.ofSeconds(30);
 
     /** A critical finding degrades the node, which must end soon after the repair. */
-private static final Duration CRITICAL_INTERVAL = Duration.ofSeconds(2);
+    private static final Duration CRITICAL_INTERVAL = Duration.ofSeconds(2);
 
-private final Supplier<PreflightReport> preflight;
-private final Supplier<ClusterView> cluster;
+    private final Supplier<PreflightReport> preflight;
+    private final Supplier<ClusterView> cluster;
     private final Loop loop;
     private final AtomicReference<Optional<CompletableFuture<Void>>> requested =
             new AtomicReference<>(Optional.empty());
     private volatile Optional<CheckView> latest = Optional.empty();
     private boolean isFirstRound = true;
 
-    public PreflightMonitor(Supplier<PreflightReport> preflight, Supplier<ClusterView> cluster, Time time) { this.preflight = preflight; this.cluster = cluster;
+    public PreflightMonitor(Supplier<PreflightReport> preflight, Supplier<ClusterView> cluster, Time time) {
+        this.preflight = preflight;
+        this.cluster = cluster;
         this.loop = new Loop("preflight", this::poll, time);
     }
 
@@ -51,10 +53,14 @@ private final Supplier<ClusterView> cluster;
             return INITIAL_DELAY;
         }
         CheckView view = view(preflight.get(), cluster.get());
-latest = Optional.of(view);
+        latest = Optional.of(view);
         request.ifPresent(done -> done.complete(null));
         // A warning must not outlast its repair by minutes.
-        return switch (view.state()) { case OK -> INTERVAL; case CRITICAL -> CRITICAL_INTERVAL; case WARNING, UNKNOWN -> INITIAL_DELAY; };
+        return switch (view.state()) {
+            case OK -> INTERVAL;
+            case CRITICAL -> CRITICAL_INTERVAL;
+            case WARNING, UNKNOWN -> INITIAL_DELAY;
+        };
     }
 
     /** Requests a check that begins after this call. Concurrent callers share it. */
@@ -72,13 +78,15 @@ latest = Optional.of(view);
     }
 
     static CheckView view(PreflightReport report, ClusterView cluster) {
-List<PreflightFinding> blockers = report.restartBlockers();
-// A member that serves from deleted files looks healthy, but what it acknowledges is on no disk.
-boolean servesWithoutData = cluster.local().flatMap(cluster::status).isPresent() && blockers.stream().anyMatch(finding -> finding.kind() == PreflightFinding.Kind.NO_DATA);
-CheckState state = servesWithoutData ? CheckState.CRITICAL : CheckState.WARNING;
+        List<PreflightFinding> blockers = report.restartBlockers();
+        // A member that serves from deleted files looks healthy, but what it acknowledges is on no disk.
+        boolean servesWithoutData = cluster.local().flatMap(cluster::status).isPresent()
+                && blockers.stream().anyMatch(finding -> finding.kind() == PreflightFinding.Kind.NO_DATA);
+        CheckState state = servesWithoutData ? CheckState.CRITICAL : CheckState.WARNING;
         return new CheckView(
                 PreflightReport.ID,
-                blockers.isEmpty() ? CheckState.OK : state, report.summary(blockers),
+                blockers.isEmpty() ? CheckState.OK : state,
+                report.summary(blockers),
                 (double) blockers.size(),
                 0.0,
                 "count",

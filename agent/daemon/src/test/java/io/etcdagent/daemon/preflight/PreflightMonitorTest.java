@@ -1,18 +1,30 @@
 package io.etcdagent.daemon.preflight;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
-import org.junit.jupiter.params.provider.CsvSource;
-import org.junit.jupiter.params.ParameterizedTest;
+
 import io.etcdagent.daemon.testing.SampleCluster;
 import io.etcdagent.protocol.HealthReport.CheckState;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 
 final class PreflightMonitorTest {
 
-@ParameterizedTest
-@CsvSource({"NO_DATA, true, CRITICAL", "NO_DATA, false, WARNING", "FORCE_NEW_CLUSTER, true, WARNING", "SETTINGS_REJECTED, true, WARNING", "NOT_CHECKED, true, OK"})
-void onlyAMemberThatServesWithoutItsDataIsCritical(PreflightFinding.Kind kind, boolean serves, CheckState expected) {
-    SampleCluster cluster = serves ? SampleCluster.of(3) : SampleCluster.of(3).silent(1);
+    @ParameterizedTest
+    @CsvSource({
+        "NO_DATA, true, CRITICAL",
+        "NO_DATA, false, WARNING",
+        "FORCE_NEW_CLUSTER, true, WARNING",
+        "SETTINGS_REJECTED, true, WARNING",
+        "NOT_CHECKED, true, OK"
+    })
+    void onlyAMemberThatServesWithoutItsDataIsCritical(
+            PreflightFinding.Kind kind, boolean serves, CheckState expected) {
+        SampleCluster cluster =
+                serves ? SampleCluster.of(3) : SampleCluster.of(3).silent(1);
 
-    assertEquals(expected, PreflightMonitor.view(PreflightReport.of(new PreflightFinding(kind, "", "")), cluster.cluster()).state());
-}
+        assertEquals(
+                expected,
+                PreflightMonitor.view(PreflightReport.of(new PreflightFinding(kind, "", "")), cluster.cluster())
+                        .state());
+    }
 }
