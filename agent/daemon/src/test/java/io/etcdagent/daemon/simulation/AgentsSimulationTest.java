@@ -593,7 +593,7 @@ class AgentsSimulationTest {
         scheduler.sleep(Duration.ofSeconds(2), "lets agents start");
         Host host = world.anyHost();
         SimulatedUnit unit = host.unit;
-        int trouble = world.random.nextInt(3);
+        int trouble = world.random.nextInt(4);
         if (trouble == 0) {
             unit.letStopsWait(Duration.ofSeconds(20));
         }
@@ -604,12 +604,19 @@ class AgentsSimulationTest {
             case 0 -> host.crash(Duration.ofSeconds(1));
             // Only the rescue timer can help.
             case 1 -> unit.refuseStarts();
+            // The same, but the next agent has only the record.
+            case 2 -> {
+                unit.refuseStarts();
+                host.disk.lose();
+                host.crash(Duration.ofSeconds(1));
+            }
             // The alarm stays active until all members are healthy.
             default -> world.etcd.raise(new Alarm(MemberId.NONE, "NOSPACE"));
         }
         await(
                 scheduler,
-                () -> world.etcd.node(host.name).phase() == Phase.READY && (trouble == 1 || !world.hasRecord(host)),
+                () -> world.etcd.node(host.name).phase() == Phase.READY
+                        && (trouble == 1 || trouble == 2 || !world.hasRecord(host)),
                 "back");
         scheduler.sleep(Duration.ofSeconds(30), "sees whether it stays");
     }
