@@ -300,7 +300,14 @@ public final class SystemdUnit implements EtcdUnit {
                 .filter(name -> name.startsWith("/"))
                 .map(Path::of)
                 .filter(Files::isRegularFile)
+                .filter(file -> !isOnlyInstalledByAgent(file))
                 .toList();
+    }
+
+    /** The agent may be installed after etcd has failed. That changes nothing for etcd, and must not hide the cause. */
+    private static boolean isOnlyInstalledByAgent(Path file) {
+        return file.endsWith("etcd-agent.conf")
+                || (file.equals(JoinSettings.FILE) && file.toFile().length() == 0);
     }
 
     @Override
