@@ -47,12 +47,10 @@ scenario_nothing_starts_a_member_without_its_data() {
         must ends_with 3 ctl host1 restart && must says no-other-disruption || return 1
     # Neither does the rescue timer of a dead agent, nor the next agent.
     must on host2 systemctl stop etcd-agent && must on host2 systemctl start etcd-agent-rescue.service &&
-        must on host2 systemctl start etcd-agent && must await 60 knows_its_member host2 && must ends_with 3 ctl host2 start &&
+        must on host2 systemctl start etcd-agent && must ends_with 3 ctl host2 start &&
         must ends_with 3 on host2 systemctl is-active etcd && must on host2 test ! -e "$member" || return 1
     must on host2 mv "$member.away" "$member" && must ends_with 0 ctl host2 start --settle 0 && must remove_hook lose host2
 }
-
-knows_its_member() { api "$1" /v1/gates | grep -q '"memberId":"[0-9a-f]'; }
 
 # etcd 3.6 beside 3.4 makes the others panic; 3.3 cannot run in a cluster of 3.4.
 scenario_etcd_upgraded_to_a_version_that_does_not_fit_stays_down() {

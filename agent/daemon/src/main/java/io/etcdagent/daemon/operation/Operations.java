@@ -280,7 +280,11 @@ public final class Operations implements AutoRecovery.Requests, AutoCloseable {
     }
 
     private synchronized boolean isReady() {
-        return closed || (looked && !(pending instanceof PendingWork.MemberUnknown));
+        // A member that is kept down is reported from the journal, before the first health check has named it.
+        boolean memberUnknown = pending instanceof PendingWork.MemberUnknown
+                || (pending instanceof PendingWork.StoppedOnPurpose
+                        && deps.node().get().isEmpty());
+        return closed || (looked && !memberUnknown);
     }
 
     /**
