@@ -17,7 +17,7 @@ longer if the native program has to be compiled again.
 
   --all        also run the longer tests: every Java test, and the usual ones with etcd 3.4 on the newest JDK here;
                every case of the fault matrix; every host scenario, five hosts, and etcd 3.3, 3.6 and 3.7; problems
-               that operators have reported; two quickstarts at once, and one that is interrupted. Half an hour.
+               that operators have reported; two quickstarts at once, and one that is interrupted. 45 minutes.
   --job NAME   run only this job of the last run again, in this terminal, on the source as it is now. The fault matrix,
                the quickstart and the tests on hosts use what the jobs build and packages have built, so run these
                first after a change.

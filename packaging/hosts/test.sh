@@ -19,7 +19,7 @@ By default, it runs the short scenarios in scenarios.sh, which takes about 5 min
 --all, it runs only the scenarios that depend on the layout, which takes about 3 minutes. The installation always comes
 first.
 
-  --all            also run the long scenarios in long.sh, which takes about 10 minutes
+  --all            also run the long scenarios in long.sh, which takes about 15 minutes
   SCENARIO…        run only these, without "scenario_", in the order of --list
   --etcd VERSION   3.3 to 3.7; the default is 3.4, which the hosts already have
   --layout NAME    set up etcd like Debian's package (debian, the default) or like Kubespray (kubespray)
