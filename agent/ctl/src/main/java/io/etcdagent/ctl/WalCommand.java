@@ -3,19 +3,16 @@ package io.etcdagent.ctl;
 import static io.etcdagent.ctl.CommandFailure.usage;
 
 import io.etcdagent.ctl.terminal.Colour;
-import io.etcdagent.ctl.terminal.KeyFormat;
 import io.etcdagent.datadir.MemberFiles;
 import io.etcdagent.datadir.wal.LockTable;
 import io.etcdagent.datadir.wal.WalDamage;
 import io.etcdagent.datadir.wal.WalDamage.Etcd;
-import io.etcdagent.datadir.wal.WalEntries;
 import io.etcdagent.datadir.wal.WalSummary;
 import java.io.IOException;
 import java.nio.file.AccessDeniedException;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.util.ArrayList;
-import java.util.Base64;
 import java.util.List;
 import java.util.Optional;
 import org.jspecify.annotations.Nullable;
@@ -26,7 +23,7 @@ import picocli.CommandLine.ScopeType;
 
 @Command(
         name = "wal",
-        synopsisSubcommandLabel = "summary|entries",
+        synopsisSubcommandLabel = "summary",
         scope = ScopeType.INHERIT,
         description = {
             "Read a member's write-ahead log without etcd",
@@ -34,14 +31,8 @@ import picocli.CommandLine.ScopeType;
                     + " damaged. etcd repairs an incomplete last record by itself; any other damage keeps it from"
                     + " starting."
         },
-        footer = {
-            "  etcd-agentctl wal summary --dir /var/lib/etcd",
-            "  etcd-agentctl wal entries --dir /var/lib/etcd --from 204000 --limit 50"
-        })
+        footer = "  etcd-agentctl wal summary --dir /var/lib/etcd")
 final class WalCommand {
-
-    /** The columns have a fixed width. There may be millions of entries, so their widest field is not known in time. */
-    private static final String ENTRY = "%12s  %6s  %8s  %-15s  %s";
 
     @Option(
             names = "--dir",
@@ -60,9 +51,7 @@ final class WalCommand {
 
     static CommandLine commandLine() {
         WalCommand wal = new WalCommand();
-        return new CommandLine(wal)
-                .addSubcommand(wal.new WalSummaryCommand())
-                .addSubcommand(wal.new WalEntriesCommand());
+        return new CommandLine(wal).addSubcommand(wal.new WalSummaryCommand());
     }
 
     /** Reads a log and prints the result. */
@@ -143,71 +132,6 @@ final class WalCommand {
         private static String entries(WalSummary.Entries entries) {
             return index(entries.firstIndex()) + " (term " + index(entries.firstTerm()) + ") to "
                     + index(entries.lastIndex()) + " (term " + index(entries.lastTerm()) + ")";
-        }
-    }
-
-    @Command(
-            name = "entries",
-            description = "List the entries of the log",
-            footer = "  etcd-agentctl wal entries --dir /var/lib/etcd --from 204000 --limit 50")
-    final class WalEntriesCommand implements Subcommand {
-
-        @Option(names = "--from", paramLabel = "INDEX", description = "The first entry to show")
-        private long from;
-
-        @Option(names = "--to", paramLabel = "INDEX", description = "The last entry to show")
-        private long to = Long.MAX_VALUE;
-
-        @Option(names = "--limit", paramLabel = "N", description = "How many entries to show (default: all)")
-        private long limit = Long.MAX_VALUE;
-
-        @Override
-        public ExitCode run(EtcdAgentCtl ctl) throws CommandFailure {
-            if (from < 0 || to < 0 || limit < 0) {
-                throw usage("--from, --to and --limit must be 0 or more");
-            }
-            return read(ctl, where -> list(ctl, where.wal()));
-        }
-
-        private ExitCode list(EtcdAgentCtl ctl, Path log) throws IOException, CommandFailure {
-            if (!ctl.json()) {
-                ctl.terminal().line(Colour.STRONG.of(ENTRY.formatted("INDEX", "TERM", "SIZE", "WHAT", "KEY")));
-            }
-            WalEntries.Result result = WalEntries.<CommandFailure>list(log, from, to, limit, entry -> {
-                ctl.terminal().line(ctl.json() ? ctl.compact(entry) : line(entry));
-                ctl.flushSoon();
-            });
-            if (result.more() && !ctl.json()) {
-                ctl.terminal()
-                        .note("there are more; to continue: "
-                                + nextPage(result.last().orElse(from - 1) + 1));
-            }
-            // Printed apart from the entries, because those may be redirected.
-            result.damage().ifPresent(damage -> damage(damage).forEach(ctl.terminal()::note));
-            return result.damage().isEmpty() ? ExitCode.DONE : ExitCode.FAILED;
-        }
-
-        /** The command that continues after the last entry of this page. */
-        private String nextPage(long next) {
-            return "etcd-agentctl wal entries --dir " + directory
-                    + (walDirectory == null ? "" : " --wal-dir " + walDirectory)
-                    + " --from " + index(next)
-                    + (to == Long.MAX_VALUE ? "" : " --to " + to)
-                    + " --limit " + Math.max(1, limit);
-        }
-
-        private static String line(WalEntries.Entry entry) {
-            String key = entry.key()
-                    .map(name -> KeyFormat.text(Base64.getDecoder().decode(name)))
-                    .orElse("");
-            String detail = entry.detail();
-            return ENTRY.formatted(
-                            index(entry.index()),
-                            index(entry.term()),
-                            entry.size(),
-                            entry.what(),
-                            key.isEmpty() ? detail : detail.isEmpty() ? key : key + "  (" + detail + ")")
-                    .stripTrailing();
         }
     }
 

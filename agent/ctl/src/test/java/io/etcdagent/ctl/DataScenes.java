@@ -232,18 +232,13 @@ final class DataScenes {
                         "wal summary --dir DIR/data/member/wal",
                         "wal summary --dir DIR --wal-dir DIR/data/member/wal",
                         "wal summary --dir DIR/data -o json",
-                        "wal entries --dir DIR/data --from 2 --limit 1",
-                        "wal entries --dir DIR/data",
-                        "wal entries --dir DIR/data -o json",
                         "wal summary --dir DIR/hit",
-                        "wal entries --dir DIR/hit",
                         "wal summary --dir DIR/torn",
                         "wal summary --dir DIR/incomplete",
                         "wal summary",
                         "wal summary --dir DIR/none",
                         "wal summary --dir DIR",
                         "wal summary --dir DIR/data --limit 1",
-                        "wal entries --dir DIR/data --limit=-1",
                         "wal sumary --dir DIR/data")
                 .map(Scene::scene);
     }

@@ -44,7 +44,7 @@ public final class ProtoMessage {
         return all.isEmpty() ? ByteString.EMPTY : all.get(all.size() - 1);
     }
 
-    public List<ByteString> allBytes(int field) {
+    private List<ByteString> allBytes(int field) {
         return fields.getField(field).getLengthDelimitedList();
     }
 

@@ -23,8 +23,7 @@ public record StoredMember(String id, String name, List<String> peerUrls, List<S
     private static final JsonStream JSON = JsonStream.builder().build();
 
     /**
-     * Reads the JSON that etcd writes about a member (server/etcdserver/api/membership/member.go). It is in the backend
-     * file, and in the log with each change of a member. The id in it is ignored, because callers know the id already.
+     * Reads the JSON that etcd writes about a member (server/etcdserver/api/membership/member.go).  The id in it is ignored, because callers know the id already.
      *
      * @throws IOException if that is not JSON as etcd writes it
      */

@@ -383,7 +383,7 @@ public final class WalReader implements Closeable {
                         isTorn(begin, padded));
             }
             try {
-                WalRecord record = WalRecord.read(type, bytes(data, end), name, offset);
+                WalRecord record = WalRecord.read(type, bytes(data, end));
                 requireSameMember(record);
                 return Optional.of(record);
             } catch (InvalidProtocolBufferException e) {

@@ -29,12 +29,9 @@ public sealed interface WalRecord {
      * An entry of raft's log.
      *
      * @param confChange whether it is a change of the members, not a request
-     * @param size the length of its data, in bytes
      * @param data valid until the next record is read; empty if it is too long to be decoded
      */
-    record Entry(
-            long index, long term, boolean confChange, int size, Optional<ByteString> data, String segment, long offset)
-            implements WalRecord {}
+    record Entry(long index, long term, boolean confChange, Optional<ByteString> data) implements WalRecord {}
 
     /**
      * Decodes the data of a record.
@@ -42,9 +39,9 @@ public sealed interface WalRecord {
      * @param data if the record is very long, only the beginning
      * @throws IOException if it is not as etcd writes it
      */
-    static WalRecord read(int type, ByteString data, String segment, long offset) throws IOException {
+    static WalRecord read(int type, ByteString data) throws IOException {
         if (type == 2) {
-            return entry(data, segment, offset);
+            return entry(data);
         }
         ProtoMessage message = new ProtoMessage(data);
         return switch (type) {
@@ -56,11 +53,11 @@ public sealed interface WalRecord {
     }
 
     /** Reads raftpb.Entry, whose last field is the data. */
-    private static Entry entry(ByteString message, String segment, long offset) throws IOException {
+    private static Entry entry(ByteString message) throws IOException {
         int type = 0;
         long term = 0;
         long index = 0;
-        int size = 0;
+
         Optional<ByteString> data = Optional.of(ByteString.EMPTY);
         CodedInputStream fields = message.newCodedInput();
         int tag = fields.readTag();
@@ -74,7 +71,7 @@ public sealed interface WalRecord {
             tag = fields.readTag();
         }
         if (tag != 0) {
-            size = fields.readRawVarint32();
+            int size = fields.readRawVarint32();
             int from = fields.getTotalBytesRead();
             data = size >= 0 && size <= message.size() - from
                     ? Optional.of(message.substring(from, from + size))
@@ -84,6 +81,6 @@ public sealed interface WalRecord {
         if (type != 0 && type != 1) {
             throw new InvalidProtocolBufferException("etcd has no entries of type " + type);
         }
-        return new Entry(index, term, type == 1, size, data, segment, offset);
+        return new Entry(index, term, type == 1, data);
     }
 }

@@ -1,16 +1,25 @@
 package io.etcdagent.datadir.wal;
 
+import io.etcdagent.datadir.ProtoMessage;
 import io.etcdagent.datadir.wal.WalDamage.Etcd;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.BitSet;
 import java.util.Optional;
+import java.util.Set;
 
 /**
  * Which entries of a WAL may change keys, users or roles. A backend's consistent index alone does not show what the
  * backend lacks, because etcd does not save it after every entry that changes nothing.
  */
 public final class WalWrites {
+
+    /**
+     * The InternalRaftRequest fields (etcd, api/etcdserverpb/raft_internal.proto) of requests that change no key, user or role: none, v2, range, compaction, lease grant, alarm, lease checkpoint,
+     * logins, reads of users and roles, and cluster attributes.
+     */
+    private static final Set<Integer> NON_DATA_REQUESTS =
+            Set.of(0, 2, 3, 7, 8, 10, 11, 1012, 1013, 1102, 1106, 1107, 1202, 1300, 1301, 1302);
 
     /** Bit 0 is the entry at {@link #firstIndex}. */
     private final BitSet writes = new BitSet();
@@ -54,7 +63,28 @@ public final class WalWrites {
         lastTerm = entry.term();
         int bit = bit(lastIndex);
         writes.clear(bit, Math.max(bit, writes.length()));
-        writes.set(bit, EntryContent.mayChangeData(entry));
+        writes.set(bit, mayChangeData(entry));
+    }
+
+    /** Returns whether applying the entry may change a key, a user or a role. True if it cannot be decoded. */
+    private static boolean mayChangeData(WalRecord.Entry entry) {
+        if (entry.confChange() || entry.data().isEmpty()) {
+            return !entry.confChange();
+        }
+        try {
+            return !NON_DATA_REQUESTS.contains(
+                    requestField(new ProtoMessage(entry.data().get())));
+        } catch (IOException e) {
+            return true;
+        }
+    }
+
+    /** An InternalRaftRequest has an ID (1), a header (100), and one more field: the request. */
+    private static int requestField(ProtoMessage message) {
+        return message.fields().stream()
+                .filter(number -> number != 1 && number != 100)
+                .findFirst()
+                .orElse(0);
     }
 
     /** The last index that the WAL knows to be committed. A start of etcd applies the entries up to it. */

@@ -1,5 +1,5 @@
 /**
- * etcd's write-ahead log. {@link WalReader} reads its records, {@link WalEntries} lists the raft entries in them, and
+ * etcd's write-ahead log. {@link WalReader} reads its records, {@link WalWrites} finds the entries that change data, and
  * {@link WalSummary} says whether etcd can start from them.
  */
 @NullMarked

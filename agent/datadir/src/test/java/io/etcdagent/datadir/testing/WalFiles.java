@@ -4,6 +4,9 @@ import static io.etcdagent.datadir.testing.Protobuf.bytes;
 import static io.etcdagent.datadir.testing.Protobuf.message;
 import static io.etcdagent.datadir.testing.Protobuf.number;
 
+import io.etcdagent.datadir.wal.LockTable;
+import io.etcdagent.datadir.wal.WalReader;
+import io.etcdagent.datadir.wal.WalRecord;
 import java.io.ByteArrayOutputStream;
 import java.io.IOException;
 import java.io.UncheckedIOException;
@@ -15,6 +18,7 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
+import java.util.Optional;
 import java.util.zip.CRC32C;
 
 /**
@@ -182,5 +186,25 @@ public final class WalFiles {
     /** The newest segment. */
     public Path file() {
         return directory.resolve(name);
+    }
+
+    /** An entry record of a WAL, with the size of its data in bytes. */
+    public record EntryInfo(long index, long term, boolean confChange, int size) {}
+
+    /** Returns the entry records in file order, up to the end of the WAL or the first corruption. */
+    public static List<EntryInfo> readEntries(Path directory) throws IOException {
+        List<EntryInfo> entries = new ArrayList<>();
+        try (WalReader reader = WalReader.open(directory, LockTable.ofKernel())) {
+            for (Optional<WalRecord> record = reader.next(); record.isPresent(); record = reader.next()) {
+                if (record.get() instanceof WalRecord.Entry entry) {
+                    entries.add(new EntryInfo(
+                            entry.index(),
+                            entry.term(),
+                            entry.confChange(),
+                            entry.data().map(data -> data.size()).orElse(Integer.MAX_VALUE)));
+                }
+            }
+        }
+        return entries;
     }
 }

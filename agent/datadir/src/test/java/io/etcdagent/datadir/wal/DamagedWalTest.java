@@ -55,7 +55,7 @@ final class DamagedWalTest {
 
     private static WalSummary summary(MemberFiles where) throws IOException {
         WalSummary summary = WalSummary.of(where, LockTable.ofKernel(), () -> {});
-        WalEntries.<RuntimeException>list(where.wal(), 0, -1, Long.MAX_VALUE, entry -> {});
+        WalFiles.readEntries(where.wal());
         for (WalDamage damage : summary.damage()) {
             assertTrue(damage.offset() >= 0);
             assertFalse(damage.problem().isBlank());

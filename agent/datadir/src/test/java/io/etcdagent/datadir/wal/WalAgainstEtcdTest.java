@@ -11,6 +11,8 @@ import io.etcd.jetcd.api.StatusResponse;
 import io.etcd.jetcd.api.TxnRequest;
 import io.etcdagent.datadir.MemberFiles;
 import io.etcdagent.datadir.testing.Etcd;
+import io.etcdagent.datadir.testing.WalFiles;
+import io.etcdagent.datadir.testing.WalFiles.EntryInfo;
 import io.etcdagent.testkit.Await;
 import io.etcdagent.testkit.Etcdctl;
 import java.io.IOException;
@@ -22,11 +24,8 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
 import java.time.Duration;
-import java.util.ArrayList;
 import java.util.List;
-import java.util.Map;
 import java.util.Optional;
-import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
@@ -52,10 +51,8 @@ final class WalAgainstEtcdTest {
                 MemberFiles.of(etcd.member().dataDirectory(), Optional.empty()), LockTable.ofKernel(), () -> {});
     }
 
-    private static List<WalEntries.Entry> entries(WalSummary summary) throws IOException {
-        List<WalEntries.Entry> all = new ArrayList<>();
-        WalEntries.<RuntimeException>list(Path.of(summary.directory()), 0, Long.MAX_VALUE, Long.MAX_VALUE, all::add);
-        return all;
+    private static List<EntryInfo> entries(WalSummary summary) throws IOException {
+        return WalFiles.readEntries(Path.of(summary.directory()));
     }
 
     @Test
@@ -103,19 +100,14 @@ final class WalAgainstEtcdTest {
             assertEquals(Optional.of(snapshots.get(snapshots.size() - 1)), summary.startSnapshot());
             assertTrue(summary.possible());
 
-            Map<String, Integer> counts = new TreeMap<>();
-            List<WalEntries.Entry> entries = entries(summary);
-            entries.forEach(entry -> counts.merge(entry.what(), 1, Integer::sum));
-            assertEquals(SOME + 1, counts.get("put"));
-            assertEquals(1, counts.get("delete-range"));
-            assertEquals(1, counts.get("txn"));
-            assertEquals(1, counts.get("lease-grant"));
-            assertEquals(1, counts.get("compaction"));
-            assertEquals(1, counts.get("add-learner-node"));
-            assertEquals(1, counts.get("update-node"));
-            assertEquals(1, counts.get("remove-node"));
-            assertEquals(0, counts.getOrDefault("unknown", 0));
-            assertEquals(0, counts.getOrDefault("undecoded", 0));
+            // The puts, the deletion and the transaction.
+            assertEquals(
+                    SOME + 3,
+                    WalWrites.read(Path.of(summary.directory()), LockTable.ofKernel())
+                            .count(0, index));
+            List<EntryInfo> entries = entries(summary);
+            // The first member was added, and the learner was added, updated and removed.
+            assertEquals(4, entries.stream().filter(EntryInfo::confChange).count());
             assertEquals(index, entries.get(entries.size() - 1).index());
             assertEquals(index, entries.size());
         }

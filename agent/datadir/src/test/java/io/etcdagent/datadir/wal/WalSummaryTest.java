@@ -9,13 +9,10 @@ import io.etcdagent.datadir.MemberFiles;
 import io.etcdagent.datadir.testing.WalFiles;
 import io.etcdagent.datadir.wal.WalSummary.Entries;
 import java.io.IOException;
-import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
-import java.util.ArrayList;
 import java.util.Arrays;
-import java.util.Base64;
 import java.util.List;
 import java.util.Optional;
 import org.junit.jupiter.api.BeforeEach;
@@ -53,13 +50,10 @@ final class WalSummaryTest {
                 .toList();
     }
 
-    private List<String> entries(long from, long to, long limit) throws IOException {
-        List<String> listed = new ArrayList<>();
-        WalEntries.<RuntimeException>list(directory, from, to, limit, entry -> {
-            String key = new String(Base64.getDecoder().decode(entry.key().orElse("")), StandardCharsets.UTF_8);
-            listed.add(entry.index() + " " + entry.term() + " " + key);
-        });
-        return listed;
+    private List<Long> entryIndexes() throws IOException {
+        return WalFiles.readEntries(directory).stream()
+                .map(WalFiles.EntryInfo::index)
+                .toList();
     }
 
     @Test
@@ -69,9 +63,6 @@ final class WalSummaryTest {
         wal.save(SOME_ZEROS);
 
         assertEquals(Optional.of(new Entries(1, 1, 4, 3)), summary().entries());
-        assertEquals(List.of("1 1 a", "2 1 b", "3 2 C", "4 3 x"), entries(0, Long.MAX_VALUE, 9));
-        assertEquals(List.of("2 1 b", "3 2 C"), entries(2, 3, 9));
-        assertEquals(List.of("2 1 b"), entries(2, 9, 1));
     }
 
     @Test
@@ -139,7 +130,7 @@ final class WalSummaryTest {
         assertEquals(List.of("SEGMENT_MISSING REFUSES"), damage(summary));
         assertFalse(summary.possible());
         assertEquals(1, summary.entries().orElseThrow().lastIndex());
-        assertEquals(List.of("1 1 a"), entries(0, 9, 9));
+        assertEquals(List.of(1L), entryIndexes());
     }
 
     @Test
@@ -227,7 +218,7 @@ final class WalSummaryTest {
     void recordsOfTwoMembersInOneLogAreNamed() throws IOException {
         wal.put(1, 1, "a").raw(1, new byte[] {8, 1, 16, 2}).put(2, 1, "b").save(SOME_ZEROS);
         assertEquals(List.of("METADATA REFUSES"), damage(summary()));
-        assertEquals(List.of("1 1 a"), entries(0, 9, 9));
+        assertEquals(List.of(1L), entryIndexes());
     }
 
     @Test
@@ -240,7 +231,8 @@ final class WalSummaryTest {
     @ValueSource(booleans = {false, true})
     void requestsOfTheV2ApiAreRead(boolean wrapped) throws IOException {
         wal.v2Attributes(1, 1, 0xa, "{\"name\":\"one\"}", wrapped).save(SOME_ZEROS);
-        assertEquals(List.of("1 1 /0/members/a/attributes"), entries(1, 1, 1));
+        assertEquals(List.of(1L), entryIndexes());
+        assertEquals(0, WalWrites.read(directory, LockTable.ofKernel()).count(0, 1));
     }
 
     @Test
