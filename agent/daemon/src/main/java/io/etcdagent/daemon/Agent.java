@@ -47,7 +47,6 @@ import io.etcdagent.daemon.http.TlsListener;
 import io.etcdagent.daemon.http.UnixListener;
 import io.etcdagent.daemon.metrics.AgentMetrics;
 import io.etcdagent.daemon.metrics.EventCounters;
-import io.etcdagent.daemon.operation.AutoRecovery;
 import io.etcdagent.daemon.operation.Dependencies;
 import io.etcdagent.daemon.operation.Journal;
 import io.etcdagent.daemon.operation.LocalNode;
@@ -126,7 +125,6 @@ final class Agent implements AutoCloseable {
     private final AgentRegistry registry;
     private final DiskSpaceReports diskSpace;
     private final Operations operations;
-    private final AutoRecovery autoRecovery;
     private final Rollouts rollouts;
     private final Backups backups;
     private final HealthApi healthApi;
@@ -277,14 +275,6 @@ final class Agent implements AutoCloseable {
                 time);
         operations = new Operations(
                 dependencies, new OperationHistory(directory.resolve("operations"), time), counters::accepted);
-        autoRecovery = new AutoRecovery(
-                config.autoRecover(),
-                config.autoRecoverAfter(),
-                this::isMemberWell,
-                diagnostics,
-                operations,
-                new AtomicFile(directory.resolve("auto-recovered")),
-                time);
         rollouts = new Rollouts(
                 new RolloutStore(cluster, shared, config.keys(), CALL),
                 registry,
@@ -415,13 +405,6 @@ final class Agent implements AutoCloseable {
         return LocalNode.answering(configured(), cluster(), identity.host());
     }
 
-    private boolean isMemberWell() {
-        return cluster()
-                .localMember()
-                .filter(member -> cluster().illness(member).isEmpty())
-                .isPresent();
-    }
-
     /**
      * This node's member according to etcd's settings, with the ID that this agent remembers; empty if the settings are
      * not known.
@@ -530,7 +513,6 @@ final class Agent implements AutoCloseable {
         diskSpace.start();
         rollouts.start();
         backups.start();
-        autoRecovery.start();
         logProblems();
         log.info("ready on {}; manages {} at {}", config.socket(), unit.name(), config.endpoint());
     }
@@ -572,7 +554,6 @@ final class Agent implements AutoCloseable {
         tlsListener.ifPresent(TlsListener::close);
         metricsListener.ifPresent(LoopbackListener::close);
         unixListener.ifPresent(UnixListener::close);
-        autoRecovery.close();
         rollouts.close();
         operations.close();
         // Closed after the operations, which may have to start etcd, because the disk of the backups can hang.

@@ -33,7 +33,6 @@ import java.nio.file.StandardOpenOption;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.time.Duration;
 import java.util.List;
-import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.Collectors;
@@ -55,11 +54,6 @@ final class AgentsRecoverMembersTest {
 
     /** For a member that is down although its data is good. */
     private static final OperationRequest RECOVER_ANYWAY = RECOVER.withOverrides(List.of("data-unusable"));
-
-    /** An agent with fault points that recovers its member automatically. */
-    private static final AgentProgram BY_ITSELF = new AgentProgram(
-            "io.etcdagent.daemon.AgentWithFaultPoints",
-            Map.of("ETCD_AGENT_AUTO_RECOVER", "removed", "ETCD_AGENT_AUTO_RECOVER_AFTER", "1"));
 
     private static final AgentProgram HELD = AgentWithFaultPoints.PROGRAM;
 
@@ -146,16 +140,15 @@ final class AgentsRecoverMembersTest {
      * settings for the join, because without them an etcd without data would found its own cluster.
      */
     @Test
-    void aMemberThatSomebodyRemovedComesBackByItselfThoughItsAgentIsKilledOnTheWay() throws Exception {
+    void recover_removedMemberAndAgentKilledTwice_resumes() throws Exception {
         String before = memberId();
         int kept = kept().size();
         points.arm("remove.after");
-        startAs(BY_ITSELF);
+        startAs(HELD);
         remove(before);
+        Await.until("etcd has exited", SOON, () -> broken.etcd().isEmpty());
+        ordered(RECOVER);
         points.awaitReached();
-        assertEquals(
-                "etcd-agent (ETCD_AGENT_AUTO_RECOVER)",
-                broken.client().operations().operations().get(0).requestedBy());
         broken.kill();
         agents.revokeLocks();
 

@@ -14,7 +14,6 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Map;
 import java.util.Optional;
-import java.util.Set;
 import java.util.logging.Level;
 
 /**
@@ -25,7 +24,6 @@ import java.util.logging.Level;
  * @param login the user that the agent logs in as at an etcd with authentication; if empty, its certificate names the
  *     user
  * @param backups how often backups are made, and where and how long they are kept
- * @param autoRecover ids of the diagnoses for which this node's member is recovered automatically
  * @param remote the TLS listener; empty for none
  * @param metricsPort loopback address that serves the metrics as plain text; empty for none
  * @param thresholds the thresholds of the health checks that are on
@@ -43,8 +41,6 @@ public record AgentConfig(
         Duration verifyTime,
         Duration stepTime,
         Backups.Settings backups,
-        Set<String> autoRecover,
-        Duration autoRecoverAfter,
         Optional<InetSocketAddress> metricsPort,
         Level logLevel,
         Optional<TlsListener.Settings> remote,

@@ -24,20 +24,15 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.OptionalDouble;
-import java.util.Set;
 import java.util.function.Function;
 import java.util.logging.Level;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
-import java.util.stream.Collectors;
 
 /**
  * Turns the values of the settings into a configuration. Collects all errors, so that an operator sees them at once.
  */
 final class ConfigParser {
-
-    /** Diagnoses that are certain, and after which the member's data is of no use. */
-    private static final List<String> AUTO_RECOVERABLE = List.of("rolled-back", "removed");
 
     private static final String OCTET = "(?:25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])";
 
@@ -89,12 +84,6 @@ final class ConfigParser {
                 seconds(Setting.VERIFY_TIMEOUT),
                 seconds(Setting.BETWEEN_TIMEOUT),
                 backups(),
-                parse(
-                        Setting.AUTO_RECOVER,
-                        ConfigParser::recoverable,
-                        "a list of " + String.join(" and ", AUTO_RECOVERABLE) + ", separated by a comma",
-                        Set.of()),
-                seconds(Setting.AUTO_RECOVER_AFTER),
                 optional(
                         Setting.METRICS_LISTEN,
                         ConfigParser::loopback,
@@ -258,15 +247,6 @@ final class ConfigParser {
 
     private static URI clientUrl(String text) {
         return EtcdSettings.url(text).orElseThrow(() -> new IllegalArgumentException(text));
-    }
-
-    private static Set<String> recoverable(String list) {
-        Set<String> ids = Arrays.stream(list.split(","))
-                .map(String::strip)
-                .filter(id -> !id.isEmpty())
-                .collect(Collectors.toUnmodifiableSet());
-        require(AUTO_RECOVERABLE.containsAll(ids), list);
-        return ids;
     }
 
     private static InetSocketAddress listenAddress(String text) {

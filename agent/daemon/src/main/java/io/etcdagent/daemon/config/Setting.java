@@ -33,11 +33,6 @@ public enum Setting {
             "4,2d",
             "which backups this node keeps: so many of the newest, and all that are younger than this; older ones are"
                     + " deleted after the next good backup"),
-    AUTO_RECOVER(
-            "",
-            "diagnoses for which this node's member is recovered automatically, at most once a day: rolled-back,"
-                    + " removed, or both, separated by a comma"),
-    AUTO_RECOVER_AFTER("300", "seconds that such a diagnosis must persist before the automatic recovery"),
     LISTEN(
             "",
             "address and port, such as 10.0.0.1:2390 or [::]:2390, to serve the API on over mutual TLS for controllers"

@@ -39,7 +39,7 @@ import org.slf4j.LoggerFactory;
  * <p>Invariant: while an operation runs, no other is accepted and nothing else touches the unit. An operation that
  * could harm unfinished work is not accepted either.
  */
-public final class Operations implements AutoRecovery.Requests, AutoCloseable {
+public final class Operations implements AutoCloseable {
 
     private static final Logger log = LoggerFactory.getLogger(Operations.class);
 
@@ -156,7 +156,6 @@ public final class Operations implements AutoRecovery.Requests, AutoCloseable {
      * @param requestedBy the caller, as the agent identified it
      * @param patience how long to wait for a closed gate before the request is refused
      */
-    @Override
     public OperationView submit(
             OperationRequest request, String requestedBy, Duration patience, Optional<IdempotencyKey> key)
             throws RequestRefused {
@@ -291,7 +290,6 @@ public final class Operations implements AutoRecovery.Requests, AutoCloseable {
      * Refuses what cannot be accepted now, regardless of the gates: impossible requests, any request while an operation
      * runs or something is unfinished, and most requests for a member that an operator keeps down.
      */
-    @Override
     public void refuseRegardlessOfGates(OperationRequest request) throws RequestRefused {
         deps.gates().refuseIfImpossible(request);
         awaitReady();
@@ -321,7 +319,6 @@ public final class Operations implements AutoRecovery.Requests, AutoCloseable {
      * The gates that would refuse the request now. Also empty if the request would have to wait for the restart lock,
      * because the gates may have changed by then. Checks the unit and the members, which takes a moment.
      */
-    @Override
     public List<GateView> closedGates(OperationRequest request) {
         List<GateView> closed = deps.gates().failing(request);
         boolean waitsForItsTurn = closed.stream().anyMatch(gate -> gate.name().equals("lock-held"))
@@ -356,7 +353,6 @@ public final class Operations implements AutoRecovery.Requests, AutoCloseable {
      * The running operation. It counts as ended as soon as its followers are notified, so that they can request the
      * next one.
      */
-    @Override
     public synchronized Optional<OperationView> current() {
         return current.map(Accepted::view).filter(view -> view.state() == OperationState.RUNNING);
     }
@@ -367,7 +363,6 @@ public final class Operations implements AutoRecovery.Requests, AutoCloseable {
     }
 
     /** What is still to be finished on this node while no operation runs. */
-    @Override
     public synchronized PendingWork pendingWork() {
         return pending;
     }

@@ -65,8 +65,6 @@ class AgentConfigTest {
                 malformed(Setting.BACKUP_EVERY, "6", "0h", "30s"),
                 malformed(Setting.BACKUP_DIR, "backups"),
                 malformed(Setting.BACKUP_KEEP, "4", "0,2d", "2d,4"),
-                malformed(Setting.AUTO_RECOVER, "rolled-back,port-in-use", "yes"),
-                malformed(Setting.AUTO_RECOVER_AFTER, "0"),
                 malformed(Setting.LISTEN, "2390", ":2390", "10.0.0.1", "10.0.0.1:0", "10.0.0.1:65536"),
                 malformed(Setting.LISTEN, "10.0.0.256:2390", "010.0.0.1:2390", "::1:2390", "[10.0.0.1]:2390"),
                 malformed(Setting.LISTEN, "localhost:2390", "https://10.0.0.1:2390"),
@@ -109,8 +107,6 @@ class AgentConfigTest {
                                 Optional.empty(),
                                 Path.of("/var/lib/etcd-agent/backups"),
                                 new Keep(4, Duration.ofDays(2))),
-                        Set.of(),
-                        Duration.ofSeconds(300),
                         Optional.empty(),
                         Level.INFO,
                         Optional.empty(),
@@ -139,8 +135,6 @@ class AgentConfigTest {
         environment.put("ETCD_AGENT_BACKUP_EVERY", "6h");
         environment.put("ETCD_AGENT_BACKUP_DIR", "/b");
         environment.put("ETCD_AGENT_BACKUP_KEEP", "10, 90m");
-        environment.put("ETCD_AGENT_AUTO_RECOVER", "rolled-back, removed");
-        environment.put("ETCD_AGENT_AUTO_RECOVER_AFTER", "20");
         environment.put("ETCD_AGENT_LISTEN", "10.0.0.1:2390");
         environment.put("ETCD_AGENT_LISTEN_CERT", "/pki/server.pem");
         environment.put("ETCD_AGENT_LISTEN_KEY", "/pki/server-key.pem");
@@ -170,8 +164,6 @@ class AgentConfigTest {
                         Duration.ofSeconds(30),
                         new Backups.Settings(
                                 Optional.of(Duration.ofHours(6)), Path.of("/b"), new Keep(10, Duration.ofMinutes(90))),
-                        Set.of("rolled-back", "removed"),
-                        Duration.ofSeconds(20),
                         Optional.of(new InetSocketAddress(InetAddress.getLoopbackAddress(), 2391)),
                         Level.WARNING,
                         Optional.of(new TlsListener.Settings(
