@@ -70,14 +70,21 @@ etcdctl() {
 
 etcdctl_health() { etcdctl endpoint health --cluster; }
 
+# The members do not run under systemd, so the agent gets a stub systemctl that reports the first one as an active unit.
+stub_systemctl() {
+    mkdir "$work/bin"
+    cat >"$work/bin/systemctl" <<END
+#!/bin/sh
+printf '%s\n' LoadState=loaded ActiveState=active SubState=running Result=success ExecMainStatus=0 NRestarts=0 \\
+    InvocationID=00000000000000000000000000000001 MainPID=${pids[0]} StateChangeTimestamp= ControlGroup= \\
+    'ExecStart={ path=$etcd/etcd ; argv[]=$(tr '\0' ' ' <"/proc/${pids[0]}/cmdline"); ignore_errors=no }'
+END
+    chmod +x "$work/bin/systemctl"
+}
+
 start_agent() {
-    mkdir "$work/child"
-    printf 'ETCD_NAME=m1\nETCD_DATA_DIR=%s\nETCD_LISTEN_CLIENT_URLS=%s\nETCD_ADVERTISE_CLIENT_URLS=%s\nETCD_INITIAL_CLUSTER=m1=%s\n' \
-        "$work/m1" "$(client 1)" "$(client 1)" "$(peer 1)" >"$work/child/etcd.env"
-    # The member is already running, so the agent gets a child process that only sleeps.
-    printf '#!/bin/sh\nexec sleep 100000\n' >"$work/child/etcd"
-    chmod +x "$work/child/etcd"
-    ETCD_AGENT_SOCKET=$socket ETCD_AGENT_STATE_DIR=$work/state ETCD_AGENT_CHILD=$work/child \
+    stub_systemctl
+    PATH=$work/bin:$PATH ETCD_AGENT_SOCKET=$socket ETCD_AGENT_STATE_DIR=$work/state \
         ETCD_AGENT_ENDPOINT=$(client 1) ETCD_AGENT_CACERT=$work/ca.pem ETCD_AGENT_CERT=$work/controller.pem \
         ETCD_AGENT_KEY=$work/controller-key.pem ETCD_AGENT_LISTEN=127.0.0.1:$port ETCD_AGENT_LISTEN_CACERT=$work/ca.pem \
         ETCD_AGENT_LISTEN_CERT=$work/server.pem ETCD_AGENT_LISTEN_KEY=$work/server-key.pem \

@@ -28,6 +28,14 @@
       <artifactId>etcd-agent-testkit</artifactId>
       <scope>provided</scope>
     </dependency>
+    <!-- For ChildProcessMain, with which the quickstart runs agents without systemd. -->
+    <dependency>
+      <groupId>io.etcdagent</groupId>
+      <artifactId>etcd-agent-daemon</artifactId>
+      <version>${project.version}</version>
+      <type>test-jar</type>
+      <scope>test</scope>
+    </dependency>
   </dependencies>
 
   <build>
@@ -66,6 +74,18 @@
             <configuration>
               <includeScope>provided</includeScope>
               <includeArtifactIds>etcd-agent-testkit</includeArtifactIds>
+              <outputDirectory>${project.build.directory}/quickstart-lib</outputDirectory>
+            </configuration>
+          </execution>
+          <execution>
+            <id>quickstart-agent</id>
+            <phase>package</phase>
+            <goals>
+              <goal>copy-dependencies</goal>
+            </goals>
+            <configuration>
+              <includeArtifactIds>etcd-agent-daemon</includeArtifactIds>
+              <includeClassifiers>tests</includeClassifiers>
               <outputDirectory>${project.build.directory}/quickstart-lib</outputDirectory>
             </configuration>
           </execution>

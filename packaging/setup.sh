@@ -302,7 +302,7 @@ image_is_current() {
     local stamp=$root/packaging/target/built
     [ -x "$root/packaging/target/image/bin/etcd-agent" ] && [ -e "$stamp" ] &&
         [ -z "$(find "$root" \( -name target -o -name .git \) -prune -o \
-            \( -name pom.xml -o -path '*/src/main/*' -o -path '*/src/image/*' \) -newer "$stamp" -print -quit)" ]
+            \( -name pom.xml -o -path '*/src/main/*' -o -path '*/src/image/*' -o -path '*/daemon/src/test/*' \) -newer "$stamp" -print -quit)" ]
 }
 
 # build ARGUMENT…: runs Maven with these arguments, but no tests.

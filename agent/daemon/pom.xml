@@ -115,6 +115,18 @@
   <build>
     <plugins>
       <plugin>
+        <!-- The quickstart and the tests of other modules run agents without systemd (ChildProcessMain). -->
+        <artifactId>maven-jar-plugin</artifactId>
+        <executions>
+          <execution>
+            <id>tests</id>
+            <goals>
+              <goal>test-jar</goal>
+            </goals>
+          </execution>
+        </executions>
+      </plugin>
+      <plugin>
         <artifactId>maven-surefire-plugin</artifactId>
         <configuration>
           <!-- Tests of clusters wait for half of their time. By this order the long ones begin first. -->

@@ -109,6 +109,7 @@ final class Agent implements AutoCloseable {
     private final Time time;
     private final StateDirectory state;
     private final EtcdUnit unit;
+    private final Journal journal;
     private final NodeIdentity identity;
     private final Threads threads;
     private final Optional<CurrentTls> tls;
@@ -154,13 +155,8 @@ final class Agent implements AutoCloseable {
         state = StateDirectory.take(config.stateDirectory());
         Path directory = state.path();
         unit = platform.unit(config, state);
-        Journal journal = platform.journal(state);
-        identity = new NodeIdentity(
-                hostName(),
-                version,
-                unit.name(),
-                config.unit().child().isEmpty() ? "systemd" : "child-process",
-                unit.manualCommands());
+        journal = platform.journal(state);
+        identity = new NodeIdentity(hostName(), version, unit.name(), platform.unitKind(), unit.manualCommands());
         threads = new Threads();
         tls = config.tls().map(files -> new CurrentTls(files, nanoClock));
         EventCounters counters = new EventCounters(nanoClock);
@@ -242,7 +238,7 @@ final class Agent implements AutoCloseable {
                 identity,
                 unit,
                 health::freshOrBlind,
-                () -> platform.discover(config.unit(), directory).member().or(config::member),
+                () -> platform.discover(config.unit()).member().or(config::member),
                 journal::lastOperation,
                 new DiskReader(LockTable.ofKernel(), nanoClock),
                 rollbacks::marks);
@@ -264,7 +260,7 @@ final class Agent implements AutoCloseable {
                         diagnostics::of,
                         () -> LocalNode.of(configured(), cluster(), identity.host()),
                         new MemberData(dataDirectory(), directory, time),
-                        new RestoredData(config.member(), config.backups().directory(), platform.etcdPrograms(config)),
+                        new RestoredData(config.member(), config.backups().directory(), platform.etcdPrograms()),
                         otherClusters,
                         rollbacks::highWater,
                         config.keys().rebuild(),
@@ -446,7 +442,7 @@ final class Agent implements AutoCloseable {
         OptionalLong running = nodeMonitor.currentQuota();
         return running.isPresent()
                 ? running
-                : platform.discover(config.unit(), state.path())
+                : platform.discover(config.unit())
                         .member()
                         .map(LocalMember::quotaBytes)
                         .orElse(OptionalLong.empty());
@@ -496,9 +492,7 @@ final class Agent implements AutoCloseable {
         metricsListener = config.metricsPort()
                 .flatMap(address -> LoopbackListener.open(
                         address, AgentRoutes.metrics(metrics::page), threads.eventLoop, threads.workers));
-        if (config.unit().child().isPresent() && operations.mayStartEtcd()) {
-            startOwnChild();
-        }
+        platform.initializeUnit(unit, journal, unitHistory);
         health.start(
                 (view, onDemand) -> onDemand ? rollbacks.recheck(view) : view,
                 (view, onDemand) -> followRestore(otherClusters.annotate(view)),
@@ -522,20 +516,6 @@ final class Agent implements AutoCloseable {
         tls.flatMap(CurrentTls::fault)
                 .ifPresent(fault -> log.warn("{}. There is no TLS connection to etcd until that is fixed.", fault));
         config.login().flatMap(EtcdLogin::fault).ifPresent(fault -> log.warn("{}", fault));
-    }
-
-    private void startOwnChild() throws UnitException {
-        UnitState now = unit.state();
-        if (now.down()) {
-            log.info("starting {}", unit.name());
-            unitHistory.aboutToStart(now);
-            try {
-                unit.start();
-            } catch (UnitException failure) {
-                // The agent keeps running, so that it can report what is wrong.
-                log.error("{}; see also: etcd-agentctl health", failure.getMessage());
-            }
-        }
     }
 
     /** Whether an operation is running. If the agent exited now, its next process would have to finish it. */

@@ -90,10 +90,14 @@ public final class Main {
     }
 
     public static void main(String[] arguments) throws InterruptedException {
+        runAndExit(arguments, new Platform());
+    }
+
+    static void runAndExit(String[] arguments, Platform platform) throws InterruptedException {
         // Otherwise a client of TLS 1.2 could repeat the costly part of the handshake on one connection. The JDK reads
         // this once, at the first handshake of the process, which may be one with etcd.
         System.setProperty("jdk.tls.rejectClientInitiatedRenegotiation", "true");
-        System.exit(run(arguments, System.getenv(), System.out, System.err, new Platform()));
+        System.exit(run(arguments, System.getenv(), System.out, System.err, platform));
     }
 
     /** Returns the exit status. */

@@ -2,6 +2,7 @@ package io.etcdagent.daemon;
 
 import io.etcdagent.daemon.backup.BackupSteps;
 import io.etcdagent.daemon.checks.NodeMonitor;
+import io.etcdagent.daemon.cluster.UnitHistory;
 import io.etcdagent.daemon.config.AgentConfig;
 import io.etcdagent.daemon.discovery.EtcdDiscovery;
 import io.etcdagent.daemon.etcd.TlsFiles;
@@ -15,9 +16,6 @@ import io.etcdagent.daemon.supervision.Watchdog;
 import io.etcdagent.daemon.time.SystemTime;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.daemon.unit.BetweenSteps;
-import io.etcdagent.daemon.unit.ChildProcessUnit;
-import io.etcdagent.daemon.unit.DirectBetweenSteps;
-import io.etcdagent.daemon.unit.EnvironmentFile;
 import io.etcdagent.daemon.unit.EtcdUnit;
 import io.etcdagent.daemon.unit.JoinSettings;
 import io.etcdagent.daemon.unit.SystemdBetweenSteps;
@@ -28,9 +26,8 @@ import io.etcdagent.systemd.UnitName;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
-import java.util.ArrayList;
 import java.util.List;
-import java.util.Optional;
+import java.util.stream.Stream;
 
 /** The parts of the agent that access this machine, and the durations that tests shorten. */
 class Platform {
@@ -43,11 +40,9 @@ class Platform {
         return Path.of("/etc/default/etcd-agent");
     }
 
-    /** Finds out how the local member is configured. */
-    EtcdDiscovery.Result discover(AgentConfig.UnitChoice unit, Path stateDirectory) {
-        return unit.child()
-                .map(child -> discovery().ofChild(child.resolve("etcd"), child.resolve("etcd.env"), stateDirectory))
-                .orElseGet(() -> discovery().ofUnit(unit.systemd()));
+    /** Reads the configuration of the local member from its unit. */
+    EtcdDiscovery.Result discover(UnitName unit) {
+        return discovery().ofUnit(unit);
     }
 
     private static EtcdDiscovery discovery() {
@@ -55,91 +50,52 @@ class Platform {
     }
 
     /**
-     * The check of etcd's next start.
+     * Returns the check of etcd's next start.
      *
-     * @param sandboxed the directories that this process may be unable to see
+     * @param sandboxed the directories that the sandbox may hide from this process
      */
     Preflight preflight(AgentConfig config, List<Path> sandboxed) {
-        Path state = config.stateDirectory();
-        Optional<Path> ca = config.tls().map(TlsFiles::ca);
-        Optional<Path> child = config.unit().child();
-        return child.isPresent()
-                ? new HostPreflight(
-                        () -> discovery()
-                                .nextStartOfChild(
-                                        child.get().resolve("etcd").toAbsolutePath(),
-                                        child.get().resolve("etcd.env"),
-                                        state),
-                        ChildProcessUnit.joinFile(state),
-                        state,
-                        ca,
-                        List.of(),
-                        time())
-                : new HostPreflight(
-                        () -> discovery().nextStartOfUnit(config.unit().systemd()),
-                        JoinSettings.FILE,
-                        state,
-                        ca,
-                        sandboxed,
-                        time());
+        return new HostPreflight(
+                () -> discovery().nextStartOfUnit(config.unit()),
+                JoinSettings.FILE,
+                config.stateDirectory(),
+                config.tls().map(TlsFiles::ca),
+                sandboxed,
+                time());
     }
 
-    /** What runs etcd here. */
+    /** Returns the unit that runs etcd. */
     EtcdUnit unit(AgentConfig config, StateDirectory state) throws IOException, UnitException {
-        UnitName systemd = config.unit().systemd();
-        Optional<Path> child = config.unit().child();
-        return child.isPresent()
-                ? new ChildProcessUnit(
-                        child.get().resolve("etcd"),
-                        EnvironmentFile.read(child.get().resolve("etcd.env")),
-                        state.path(),
-                        child.get().resolve("etcd.log"))
-                : new SystemdUnit(
-                        systemd,
-                        RESCUE_TIMER,
-                        new JoinSettings(
-                                JoinSettings.FILE, () -> discovery().joinObstacle(systemd, JoinSettings.FILE)));
+        return new SystemdUnit(
+                config.unit(),
+                RESCUE_TIMER,
+                new JoinSettings(JoinSettings.FILE, () -> discovery().joinObstacle(config.unit(), JoinSettings.FILE)));
     }
 
-    /** The operator's own steps between stop and start. */
+    /** Returns the kind of {@link #unit}, as reported by the API. */
+    String unitKind() {
+        return "systemd";
+    }
+
+    /** Called once at startup, before the first health check. Does nothing here, because systemd starts etcd at boot. */
+    void initializeUnit(EtcdUnit unit, Journal journal, UnitHistory history) throws UnitException {}
+
+    /** Returns the hooks that can run while etcd is stopped. */
     BetweenSteps between(AgentConfig config, StateDirectory state) throws UnitException {
-        Optional<Path> child = config.unit().child();
-        return child.isPresent()
-                ? new DirectBetweenSteps(child.get().resolve("between.d"), state.path())
-                : new SystemdBetweenSteps("between", config.unit().systemd());
+        return new SystemdBetweenSteps("between", config.unit());
     }
 
-    /** The operator's executables that copy backups to another place. */
+    /** Returns the hooks that run after each backup. */
     BackupSteps backupSteps(AgentConfig config, StateDirectory state, Time time) throws UnitException {
-        Optional<Path> child = config.unit().child();
-        if (child.isEmpty()) {
-            return new BackupSteps(
-                    SystemdBetweenSteps.directory("backup"),
-                    new SystemdBetweenSteps("backup", config.unit().systemd()),
-                    time);
-        }
-        Path directory = child.get().resolve("backup.d");
-        // In a separate directory, so that the two kinds of steps do not interfere.
         return new BackupSteps(
-                directory, new DirectBetweenSteps(directory, state.path().resolve("backup-steps")), time);
+                SystemdBetweenSteps.directory("backup"), new SystemdBetweenSteps("backup", config.unit()), time);
     }
 
-    /**
-     * The directories that may contain etcd's programs: that of the etcd that the agent runs itself, and those in PATH.
-     */
-    List<Path> etcdPrograms(AgentConfig config) {
-        List<Path> places = new ArrayList<>();
-        config.unit().child().ifPresent(child -> {
-            try {
-                places.add(child.resolve("etcd").toRealPath().resolveSibling("."));
-            } catch (IOException missing) {
-                // Reported when the agent starts etcd.
-            }
-        });
-        for (String place : System.getenv().getOrDefault("PATH", "/usr/bin").split(":", -1)) {
-            places.add(Path.of(place));
-        }
-        return places;
+    /** Returns the directories that are searched for etcd's binaries. */
+    List<Path> etcdPrograms() {
+        return Stream.of(System.getenv().getOrDefault("PATH", "/usr/bin").split(":", -1))
+                .map(Path::of)
+                .toList();
     }
 
     /** The journal of this node's operations. */

@@ -10,6 +10,7 @@ import io.etcdagent.protocol.Verdict;
 import io.etcdagent.protocol.client.AgentClient;
 import io.etcdagent.protocol.client.AgentException;
 import io.etcdagent.protocol.client.UnixSocketTransport;
+import io.etcdagent.testkit.AgentProgram;
 import io.etcdagent.testkit.Await;
 import io.etcdagent.testkit.EtcdBinaries;
 import io.etcdagent.testkit.Exposition;
@@ -110,7 +111,7 @@ class AgentOverTlsTest {
      * Kubespray's agent.
      */
     private Process agentWithoutRightsOverFiles(String... arguments) throws IOException {
-        ProcessBuilder agent = MainProgram.inAProcess();
+        ProcessBuilder agent = MainProgram.inAProcess(ChildProcessMain.class);
         agent.command().addAll(List.of(arguments));
         if ("root".equals(System.getProperty("user.name"))) {
             agent.command().addAll(0, List.of("setpriv", "--bounding-set=-dac_override,-dac_read_search"));
@@ -121,11 +122,16 @@ class AgentOverTlsTest {
     private Process start(ProcessBuilder agent) throws IOException {
         agent.environment()
                 .putAll(Map.of(
-                        "ETCD_AGENT_SOCKET", directory.resolve("agent.sock").toString(),
-                        "ETCD_AGENT_STATE_DIR", state.toString(),
-                        "ETCD_AGENT_CHILD", directory.toString(),
-                        "ETCD_AGENT_METRICS_LISTEN", metrics(),
-                        "ETCD_AGENT_HEALTH_INTERVAL", "1"));
+                        "ETCD_AGENT_SOCKET",
+                        directory.resolve("agent.sock").toString(),
+                        "ETCD_AGENT_STATE_DIR",
+                        state.toString(),
+                        AgentProgram.ETCD_DIRECTORY_VARIABLE,
+                        directory.toString(),
+                        "ETCD_AGENT_METRICS_LISTEN",
+                        metrics(),
+                        "ETCD_AGENT_HEALTH_INTERVAL",
+                        "1"));
         Process process = agent.redirectErrorStream(true)
                 .redirectOutput(ProcessBuilder.Redirect.appendTo(log().toFile()))
                 .start();
@@ -143,7 +149,7 @@ class AgentOverTlsTest {
 
     @Test
     void agentSpeaksWithItsMemberWithoutASetting() throws Exception {
-        start(MainProgram.inAProcess());
+        start(MainProgram.inAProcess(ChildProcessMain.class));
         Await.until(
                 "the agent speaks with its etcd",
                 SOON,
@@ -181,7 +187,7 @@ class AgentOverTlsTest {
     @Test
     void agentWithACertificateThatDoesNotFitRunsAndSaysSo() throws Exception {
         Files.copy(authority.ca().resolveSibling("ca-key.pem"), key, StandardCopyOption.REPLACE_EXISTING);
-        start(MainProgram.inAProcess());
+        start(MainProgram.inAProcess(ChildProcessMain.class));
 
         HealthReport report = Await.until(
                 "the agent answers",

@@ -52,18 +52,20 @@ public final class AgentWithFaultPoints {
 
     static Platform parts(Map<String, String> environment) {
         return new FaultyPlatform(
+                environment,
                 new FaultPoints(Path.of(environment.get("ETCD_AGENT_SOCKET")).resolveSibling(".")),
                 Optional.ofNullable(environment.get("PATIENCE_SECONDS"))
                         .map(Long::parseLong)
                         .map(Duration::ofSeconds));
     }
 
-    private static final class FaultyPlatform extends Platform {
+    private static final class FaultyPlatform extends ChildProcessPlatform {
 
         private final FaultPoints points;
         private final Optional<Duration> patience;
 
-        FaultyPlatform(FaultPoints points, Optional<Duration> patience) {
+        FaultyPlatform(Map<String, String> environment, FaultPoints points, Optional<Duration> patience) {
+            super(environment);
             this.points = points;
             this.patience = patience;
         }

@@ -104,8 +104,6 @@ class LayersTest {
                 .resideOutsideOfPackage(packageOf("unit"))
                 .and()
                 .doNotHaveSimpleName("EtcdStarter")
-                .and()
-                .doNotHaveSimpleName("Agent")
                 .should()
                 .callMethod(EtcdUnit.class, "start")
                 .check(CLASSES);

@@ -10,14 +10,14 @@ final class MainProgram {
 
     private MainProgram() {}
 
-    static ProcessBuilder inAProcess() {
+    static ProcessBuilder inAProcess(Class<?> mainClass) {
         ProcessBuilder builder = new ProcessBuilder(
                 Path.of(System.getProperty("java.home"), "bin", "java").toString(),
                 "-XX:+UseSerialGC",
                 "-XX:TieredStopAtLevel=1",
                 "-cp",
                 System.getProperty("java.class.path"),
-                "io.etcdagent.daemon.Main");
+                mainClass.getName());
         builder.environment().keySet().removeIf(variable -> variable.startsWith("ETCD"));
         return builder;
     }

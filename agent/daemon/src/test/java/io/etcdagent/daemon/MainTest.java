@@ -3,10 +3,10 @@ package io.etcdagent.daemon;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import io.etcdagent.daemon.config.AgentConfig;
 import io.etcdagent.daemon.config.Setting;
 import io.etcdagent.daemon.discovery.ConfigWarnings.Problem;
 import io.etcdagent.daemon.discovery.EtcdDiscovery;
+import io.etcdagent.systemd.UnitName;
 import java.io.ByteArrayOutputStream;
 import java.io.IOException;
 import java.io.PrintStream;
@@ -31,7 +31,7 @@ class MainTest {
         }
 
         @Override
-        EtcdDiscovery.Result discover(AgentConfig.UnitChoice unit, Path stateDirectory) {
+        EtcdDiscovery.Result discover(UnitName unit) {
             return EtcdDiscovery.Result.nothing(List.of(Problem.blocking("no etcd here", "Install it")));
         }
     }

@@ -22,7 +22,7 @@ final class SmallAgent {
                         + " -XX:ReservedCodeCacheSize=16m -XX:+ExitOnOutOfMemoryError"
                         + " -Dio.netty.allocator.type=unpooled -Dio.grpc.netty.useCustomAllocator=false");
         environment.put("MALLOC_ARENA_MAX", "1");
-        return new AgentProgram("io.etcdagent.daemon.Main", environment);
+        return new AgentProgram(ChildProcessMain.class.getName(), environment);
     }
 
     /** The agent's memory in KiB, by a field name of /proc/PID/status (proc(5)). */

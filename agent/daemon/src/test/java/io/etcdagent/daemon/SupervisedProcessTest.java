@@ -76,7 +76,7 @@ class SupervisedProcessTest {
     }
 
     private Process agent(Map<String, String> more) throws IOException {
-        ProcessBuilder builder = MainProgram.inAProcess();
+        ProcessBuilder builder = MainProgram.inAProcess(Main.class);
         builder.environment().put("PATH", directory + ":" + System.getenv("PATH"));
         builder.environment()
                 .putAll(Map.of(

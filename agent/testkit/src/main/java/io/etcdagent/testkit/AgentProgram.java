@@ -15,13 +15,16 @@ import java.util.Map;
  */
 public record AgentProgram(String mainClass, Map<String, String> environment, List<String> launcher) {
 
+    /** The environment variable that names the directory of the etcd that a test agent runs as a child process. */
+    public static final String ETCD_DIRECTORY_VARIABLE = "CHILD_ETCD_DIR";
+
     public AgentProgram(String mainClass, Map<String, String> environment) {
         this(mainClass, environment, List.of());
     }
 
-    /** The agent as it is shipped. */
+    /** Returns the agent that runs etcd as a child process. Requires the daemon's test jar on the class path. */
     public static AgentProgram usual() {
-        return new AgentProgram("io.etcdagent.daemon.Main", Map.of());
+        return new AgentProgram("io.etcdagent.daemon.ChildProcessMain", Map.of());
     }
 
     /** A program on disk, as an operator has it. It survives the end of our terminal, and Ctrl-C does not reach it. */

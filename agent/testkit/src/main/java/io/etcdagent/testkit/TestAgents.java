@@ -207,10 +207,14 @@ public final class TestAgents implements AutoCloseable {
 
     private Map<String, String> settings(int number, Path own, URI advertised) {
         Map<String, String> settings = new HashMap<>(Map.of(
-                "ETCD_AGENT_SOCKET", own.resolve("agent.sock").toString(),
-                "ETCD_AGENT_STATE_DIR", own.resolve("state").toString(),
-                "ETCD_AGENT_CHILD", own.toString(),
-                "ETCD_AGENT_HEALTH_INTERVAL", "1"));
+                "ETCD_AGENT_SOCKET",
+                own.resolve("agent.sock").toString(),
+                "ETCD_AGENT_STATE_DIR",
+                own.resolve("state").toString(),
+                AgentProgram.ETCD_DIRECTORY_VARIABLE,
+                own.toString(),
+                "ETCD_AGENT_HEALTH_INTERVAL",
+                "1"));
         if (links.isPresent()) {
             // Otherwise the agent would find the address at which its etcd listens, and bypass the links.
             settings.put("ETCD_AGENT_ENDPOINT", advertised.toString());

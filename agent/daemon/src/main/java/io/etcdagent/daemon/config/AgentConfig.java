@@ -36,7 +36,7 @@ public record AgentConfig(
         URI endpoint,
         Optional<TlsFiles> tls,
         Optional<EtcdLogin> login,
-        UnitChoice unit,
+        UnitName unit,
         Duration healthInterval,
         Duration verifyTime,
         Duration stepTime,
@@ -45,13 +45,4 @@ public record AgentConfig(
         Level logLevel,
         Optional<TlsListener.Settings> remote,
         Map<Check, Double> thresholds,
-        Optional<LocalMember> member) {
-
-    /**
-     * How etcd is run.
-     *
-     * @param systemd the service that runs it
-     * @param child the directory of the etcd that the agent runs itself instead, on a host without systemd
-     */
-    public record UnitChoice(UnitName systemd, Optional<Path> child) {}
-}
+        Optional<LocalMember> member) {}

@@ -3,7 +3,6 @@ package io.etcdagent.daemon.config;
 import io.etcdagent.daemon.backup.BackupFiles;
 import io.etcdagent.daemon.backup.Backups;
 import io.etcdagent.daemon.checks.Check;
-import io.etcdagent.daemon.config.AgentConfig.UnitChoice;
 import io.etcdagent.daemon.coordination.Keys;
 import io.etcdagent.daemon.discovery.EtcdSettings;
 import io.etcdagent.daemon.discovery.SourcedValue;
@@ -97,13 +96,12 @@ final class ConfigParser {
     }
 
     /** How etcd is run. This must be known first, to find out how etcd is configured. */
-    UnitChoice unit() {
-        UnitName unit = parse(
+    UnitName unit() {
+        return parse(
                 Setting.UNIT,
                 UnitName::new,
                 "the full name of a systemd unit, such as etcd.service",
                 new UnitName("etcd.service"));
-        return new UnitChoice(unit, optionalPath(Setting.CHILD));
     }
 
     private Optional<TlsFiles> tls() {
@@ -223,7 +221,7 @@ final class ConfigParser {
         return optional(setting, ConfigParser::absolutePath, "an absolute path");
     }
 
-    Path path(Setting setting) {
+    private Path path(Setting setting) {
         return parse(setting, ConfigParser::absolutePath, "an absolute path", Path.of("/"));
     }
 

@@ -1,6 +1,5 @@
 package io.etcdagent.daemon.config;
 
-import io.etcdagent.daemon.config.AgentConfig.UnitChoice;
 import io.etcdagent.daemon.discovery.ConfigWarnings;
 import io.etcdagent.daemon.discovery.ConfigWarnings.Problem;
 import io.etcdagent.daemon.discovery.EtcdDiscovery;
@@ -16,6 +15,7 @@ import io.etcdagent.daemon.http.TlsListener;
 import io.etcdagent.daemon.preflight.PreflightReport;
 import io.etcdagent.daemon.storage.ReadAccess;
 import io.etcdagent.protocol.tls.TlsFilesException;
+import io.etcdagent.systemd.UnitName;
 import java.io.PrintStream;
 import java.net.URI;
 import java.nio.file.Path;
@@ -24,7 +24,7 @@ import java.time.Instant;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
-import java.util.function.BiFunction;
+import java.util.function.Function;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
@@ -50,16 +50,13 @@ public record ConfigReport(
     /**
      * Makes the report for this host.
      *
-     * @param discovery finds out etcd's settings, given how etcd is run and the agent's state directory. It is called
-     *     once, or not at all if one of the two is malformed
+     * @param discovery reads etcd's settings from the given unit; not called if the unit name is malformed
      */
-    public static ConfigReport of(SettingValues set, BiFunction<UnitChoice, Path, EtcdDiscovery.Result> discovery) {
+    public static ConfigReport of(SettingValues set, Function<UnitName, EtcdDiscovery.Result> discovery) {
         ConfigParser parser = new ConfigParser(set);
-        UnitChoice unit = parser.unit();
-        Path stateDirectory = parser.path(Setting.STATE_DIR);
-        EtcdDiscovery.Result detected = parser.errors().isEmpty()
-                ? discovery.apply(unit, stateDirectory)
-                : EtcdDiscovery.Result.nothing(List.of());
+        UnitName unit = parser.unit();
+        EtcdDiscovery.Result detected =
+                parser.errors().isEmpty() ? discovery.apply(unit) : EtcdDiscovery.Result.nothing(List.of());
         SettingValues values = set.with(detected.member());
         parser = new ConfigParser(values);
         Optional<AgentConfig> config = parser.config();

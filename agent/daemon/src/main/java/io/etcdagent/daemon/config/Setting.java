@@ -17,10 +17,6 @@ public enum Setting {
     ETCD_USER("", "the agent's user in etcd, if authentication is on; else its certificate's common name is used"),
     ETCD_PASSWORD_FILE("", "file with that user's password in the first line; only owner and group may read it"),
     UNIT("etcd.service", "the systemd unit that runs etcd"),
-    CHILD(
-            "",
-            "without systemd: a directory with the program etcd, which the agent runs itself, and with etcd.env, its"
-                    + " ETCD_* variables, one KEY=VALUE per line; its log and between.d are there too"),
     HEALTH_INTERVAL("5", "seconds between two checks of unit, member and cluster"),
     VERIFY_TIMEOUT("300", "seconds that a restarted member has to catch up before the restart counts as failed"),
     BETWEEN_TIMEOUT("600", "seconds that a step between stop and start may take before it is killed and etcd started"),

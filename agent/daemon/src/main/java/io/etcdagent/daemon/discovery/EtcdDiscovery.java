@@ -163,47 +163,6 @@ public final class EtcdDiscovery {
         return Path.of(service.workingDirectory().startsWith("/") ? service.workingDirectory() : "/");
     }
 
-    /** Like {@link #nextStartOfUnit}, for the member that the agent runs itself. */
-    public NextStart nextStartOfChild(Path binary, Path environmentFile, Path directory) throws UnitException {
-        Map<String, SourcedValue<String>> environment = new HashMap<>();
-        try {
-            put(environment, environmentFile, EnvironmentFile.read(environmentFile));
-        } catch (IOException e) {
-            throw new UnitException(unreadable("etcd", environmentFile, e).what(), e);
-        }
-        EtcdCommand command =
-                new EtcdCommand(List.of(binary.toString()), "", environment, EtcdCommand.isScript(binary));
-        List<Problem> errors = new ArrayList<>();
-        Optional<ConfigFile> file = configFile("etcd", command, directory, errors);
-        return new NextStart(
-                "etcd",
-                command,
-                settings(command, directory, file),
-                file,
-                Optional.empty(),
-                List.of(),
-                false,
-                errors,
-                List.of());
-    }
-
-    /**
-     * The member that the agent runs itself, with the variables from a file.
-     *
-     * @param directory where it is started
-     */
-    public Result ofChild(Path binary, Path environmentFile, Path directory) {
-        Map<String, SourcedValue<String>> environment = new HashMap<>();
-        try {
-            put(environment, environmentFile, EnvironmentFile.read(environmentFile));
-        } catch (IOException e) {
-            return Result.nothing(List.of(unreadable(environmentFile.toString(), environmentFile, e)));
-        }
-        // The agent starts it without flags.
-        EtcdCommand command = new EtcdCommand(List.of("etcd"), "", environment, false);
-        return judge(binary.toString(), command, Optional.empty(), directory, Optional.empty(), new ArrayList<>());
-    }
-
     /**
      * Why etcd, if the unit started it now, would not join a cluster as a file of variables says, for operators; empty
      * if it would.
@@ -277,7 +236,7 @@ public final class EtcdDiscovery {
                 !words.isEmpty() && EtcdCommand.isScript(Path.of(words.get(0))));
     }
 
-    private static void put(Map<String, SourcedValue<String>> environment, Path file, Map<String, String> content) {
+    static void put(Map<String, SourcedValue<String>> environment, Path file, Map<String, String> content) {
         content.forEach((name, value) -> environment.put(name, new SourcedValue<>(value, name + " in " + file)));
     }
 
@@ -299,7 +258,7 @@ public final class EtcdDiscovery {
         return found.stream().sorted().toList();
     }
 
-    private static Problem unreadable(String whose, Path file, IOException e) {
+    static Problem unreadable(String whose, Path file, IOException e) {
         String why = e instanceof AccessDeniedException
                 ? ReadAccess.refused(file)
                 : e instanceof NoSuchFileException ? "it does not exist" : String.valueOf(e.getMessage());
@@ -338,7 +297,7 @@ public final class EtcdDiscovery {
         }
     }
 
-    private static Result judge(
+    static Result judge(
             String unit,
             EtcdCommand next,
             Optional<EtcdCommand> running,
@@ -369,15 +328,14 @@ public final class EtcdDiscovery {
         return settings(command, directory, configFile(unit, command, directory, problems));
     }
 
-    private static EtcdSettings settings(EtcdCommand command, Path directory, Optional<ConfigFile> file) {
+    static EtcdSettings settings(EtcdCommand command, Path directory, Optional<ConfigFile> file) {
         EtcdSettings given = EtcdSettings.of(command, directory);
         return given.get("config-file")
                 .map(name -> given.replacedBy(file.map(ConfigFile::settings).orElse(Map.of()), "in " + name.value()))
                 .orElse(given);
     }
 
-    private static Optional<ConfigFile> configFile(
-            String unit, EtcdCommand command, Path directory, List<Problem> problems) {
+    static Optional<ConfigFile> configFile(String unit, EtcdCommand command, Path directory, List<Problem> problems) {
         Optional<Path> file =
                 EtcdSettings.of(command, directory).path("config-file").map(SourcedValue::value);
         try {

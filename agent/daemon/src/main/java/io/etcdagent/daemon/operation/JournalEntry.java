@@ -165,7 +165,7 @@ public record JournalEntry(
     }
 
     /** The unfinished operation that the next entry must keep: this one, or the earlier one. */
-    Optional<JournalEntry> unfinished() {
+    public Optional<JournalEntry> unfinished() {
         return mayHaveStopped() ? Optional.of(this) : Optional.ofNullable(earlier);
     }
 

@@ -134,19 +134,6 @@ public final class Operations implements AutoCloseable {
         }
     }
 
-    /**
-     * Whether an agent that starts may also start an etcd that is down. It may not if an operation left etcd down,
-     * because {@link CrashRecovery} decides about that, nor if the journal cannot be read.
-     */
-    public boolean mayStartEtcd() {
-        try {
-            return deps.journal().read().flatMap(JournalEntry::unfinished).isEmpty();
-        } catch (JournalException unreadable) {
-            log.error("etcd is left as it is: {}", unreadable.getMessage());
-            return false;
-        }
-    }
-
     // ---- requests ----
 
     /**

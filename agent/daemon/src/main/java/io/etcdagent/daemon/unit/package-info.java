@@ -1,6 +1,6 @@
 /**
- * The unit that runs etcd on this node. The rest of the agent sees only {@link EtcdUnit}: a {@link SystemdUnit}, or a
- * {@link ChildProcessUnit} where the agent runs etcd itself, as in most tests. Beside it are the timer that starts etcd
+ * The unit that runs etcd on this node. The rest of the agent sees only {@link EtcdUnit}, which {@link SystemdUnit}
+ * implements. Beside it are the timer that starts etcd
  * if the agent dies ({@link RescueTimer}) and the operator's own steps while etcd is down ({@link BetweenSteps}).
  */
 @NullMarked

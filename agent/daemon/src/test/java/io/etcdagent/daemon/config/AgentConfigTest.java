@@ -6,7 +6,6 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import io.etcdagent.daemon.backup.BackupFiles.Keep;
 import io.etcdagent.daemon.backup.Backups;
 import io.etcdagent.daemon.checks.Check;
-import io.etcdagent.daemon.config.AgentConfig.UnitChoice;
 import io.etcdagent.daemon.coordination.Keys;
 import io.etcdagent.daemon.discovery.EtcdDiscovery;
 import io.etcdagent.daemon.etcd.EtcdLogin;
@@ -58,7 +57,6 @@ class AgentConfigTest {
                 malformed(Setting.KEY, "key.pem"),
                 malformed(Setting.ETCD_PASSWORD_FILE, "password"),
                 malformed(Setting.UNIT, "etcd", "etc*.service"),
-                malformed(Setting.CHILD, "etcd"),
                 malformed(Setting.BETWEEN_TIMEOUT, "0"),
                 malformed(Setting.HEALTH_INTERVAL, "0", "5s", "1.5"),
                 malformed(Setting.VERIFY_TIMEOUT, "86401", "-1"),
@@ -99,7 +97,7 @@ class AgentConfigTest {
                         URI.create("http://127.0.0.1:2379"),
                         Optional.empty(),
                         Optional.empty(),
-                        new UnitChoice(new UnitName("etcd.service"), Optional.empty()),
+                        new UnitName("etcd.service"),
                         Duration.ofSeconds(5),
                         Duration.ofSeconds(300),
                         Duration.ofSeconds(600),
@@ -128,7 +126,6 @@ class AgentConfigTest {
         environment.put("ETCD_AGENT_ETCD_USER", "agent");
         environment.put("ETCD_AGENT_ETCD_PASSWORD_FILE", "/etc/etcd-agent/password");
         environment.put("ETCD_AGENT_UNIT", "etcd@main.service");
-        environment.put("ETCD_AGENT_CHILD", "/child");
         environment.put("ETCD_AGENT_HEALTH_INTERVAL", "1");
         environment.put("ETCD_AGENT_VERIFY_TIMEOUT", "86400");
         environment.put("ETCD_AGENT_BETWEEN_TIMEOUT", "30");
@@ -158,7 +155,7 @@ class AgentConfigTest {
                                 Optional.of(Path.of("/pki/cert.pem")),
                                 Optional.of(Path.of("/pki/key.pem")))),
                         Optional.of(new EtcdLogin("agent", Path.of("/etc/etcd-agent/password"))),
-                        new UnitChoice(new UnitName("etcd@main.service"), Optional.of(Path.of("/child"))),
+                        new UnitName("etcd@main.service"),
                         Duration.ofSeconds(1),
                         Duration.ofDays(1),
                         Duration.ofSeconds(30),
@@ -197,7 +194,7 @@ class AgentConfigTest {
 
     @Test
     void anEmptyValueOfASettingThatMayBeUnsetCountsAsUnset() {
-        AgentConfig config = config(Map.of("ETCD_AGENT_CACERT", "", "ETCD_AGENT_CHILD", ""));
+        AgentConfig config = config(Map.of("ETCD_AGENT_CACERT", "", "ETCD_AGENT_BACKUP_DIR", ""));
 
         assertEquals(config(Map.of()), config);
     }
@@ -320,7 +317,7 @@ class AgentConfigTest {
     }
 
     private static ConfigReport report(Map<String, String> environment, EtcdDiscovery.Result discovered) {
-        return ConfigReport.of(SettingValues.of(environment), (unit, state) -> discovered);
+        return ConfigReport.of(SettingValues.of(environment), unit -> discovered);
     }
 
     @Test

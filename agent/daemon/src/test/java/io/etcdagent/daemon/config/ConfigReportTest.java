@@ -66,8 +66,7 @@ class ConfigReportTest {
     }
 
     private ConfigReport report() {
-        return ConfigReport.of(SettingValues.of(environment), (unit, state) -> detected)
-                .withCertificates(Clock.systemUTC());
+        return ConfigReport.of(SettingValues.of(environment), unit -> detected).withCertificates(Clock.systemUTC());
     }
 
     private void assertOnly(boolean blocking, String words) {

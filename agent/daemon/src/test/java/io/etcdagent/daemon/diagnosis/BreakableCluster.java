@@ -4,7 +4,7 @@ import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.HealthObservation;
 import io.etcdagent.daemon.cluster.NodeIdentity;
 import io.etcdagent.daemon.cluster.TestObserver;
-import io.etcdagent.daemon.discovery.EtcdDiscovery;
+import io.etcdagent.daemon.discovery.ChildProcessDiscovery;
 import io.etcdagent.daemon.discovery.LocalMember;
 import io.etcdagent.daemon.etcd.EtcdConnection;
 import io.etcdagent.daemon.etcd.EtcdException;
@@ -12,7 +12,6 @@ import io.etcdagent.daemon.etcd.Transaction;
 import io.etcdagent.daemon.testing.TestConnections;
 import io.etcdagent.datadir.wal.LockTable;
 import io.etcdagent.protocol.DiagnosisReport;
-import io.etcdagent.systemd.Systemctl;
 import io.etcdagent.testkit.Await;
 import io.etcdagent.testkit.EtcdProcess;
 import io.etcdagent.testkit.Etcdctl;
@@ -205,8 +204,7 @@ final class BreakableCluster implements AutoCloseable {
     }
 
     private Optional<LocalMember> configured() {
-        return new EtcdDiscovery(new Systemctl(SOON), Path.of("/proc"))
-                .ofChild(broken.program(), broken.environment(), broken.state())
+        return ChildProcessDiscovery.discover(broken.program(), broken.environment(), broken.state())
                 .member();
     }
 

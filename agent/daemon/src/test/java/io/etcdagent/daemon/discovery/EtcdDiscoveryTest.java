@@ -336,8 +336,7 @@ class EtcdDiscoveryTest {
                 ETCD_ADVERTISE_CLIENT_URLS=http://127.1.2.3:2379
                 """);
 
-        LocalMember member = discovery(Path.of("/proc"))
-                .ofChild(Path.of("/opt/bin/run-etcd"), settings, directory)
+        LocalMember member = ChildProcessDiscovery.discover(Path.of("/opt/bin/run-etcd"), settings, directory)
                 .member()
                 .orElseThrow();
 
@@ -351,8 +350,7 @@ class EtcdDiscoveryTest {
 
     @Test
     void childWithoutItsFileIsAnObstacle() {
-        Result discovered =
-                discovery(Path.of("/proc")).ofChild(Path.of("/bin/etcd"), directory.resolve("none"), directory);
+        Result discovered = ChildProcessDiscovery.discover(Path.of("/bin/etcd"), directory.resolve("none"), directory);
 
         assertEquals(Optional.empty(), discovered.member());
         assertTrue(discovered.problems().get(0).line().endsWith("cannot be read: it does not exist"));

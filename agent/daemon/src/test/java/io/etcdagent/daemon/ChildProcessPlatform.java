@@ -1,0 +1,144 @@
+package io.etcdagent.daemon;
+
+import io.etcdagent.daemon.backup.BackupSteps;
+import io.etcdagent.daemon.cluster.UnitHistory;
+import io.etcdagent.daemon.config.AgentConfig;
+import io.etcdagent.daemon.config.Setting;
+import io.etcdagent.daemon.discovery.ChildProcessDiscovery;
+import io.etcdagent.daemon.discovery.EtcdDiscovery;
+import io.etcdagent.daemon.etcd.TlsFiles;
+import io.etcdagent.daemon.operation.Journal;
+import io.etcdagent.daemon.operation.JournalEntry;
+import io.etcdagent.daemon.operation.JournalException;
+import io.etcdagent.daemon.preflight.HostPreflight;
+import io.etcdagent.daemon.preflight.Preflight;
+import io.etcdagent.daemon.storage.StateDirectory;
+import io.etcdagent.daemon.time.Time;
+import io.etcdagent.daemon.unit.BetweenSteps;
+import io.etcdagent.daemon.unit.ChildProcessUnit;
+import io.etcdagent.daemon.unit.DirectBetweenSteps;
+import io.etcdagent.daemon.unit.EnvironmentFile;
+import io.etcdagent.daemon.unit.EtcdUnit;
+import io.etcdagent.daemon.unit.UnitException;
+import io.etcdagent.daemon.unit.UnitState;
+import io.etcdagent.systemd.UnitName;
+import io.etcdagent.testkit.AgentProgram;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Runs etcd and the hooks as child processes of the agent, so that tests and the quickstart need neither systemd nor root.
+ *
+ * <p>{@link AgentProgram#ETCD_DIRECTORY_VARIABLE} names a directory that contains the binary ({@code etcd}), its environment
+ * ({@code etcd.env}), its log ({@code etcd.log}) and the hook directories.
+ */
+class ChildProcessPlatform extends Platform {
+
+    private static final Logger log = LoggerFactory.getLogger(ChildProcessPlatform.class);
+
+    private final Path directory;
+    private final Path binary;
+    private final Path environmentFile;
+    private final Path stateDirectory;
+
+    ChildProcessPlatform(Map<String, String> environment) {
+        directory = requiredPath(environment, AgentProgram.ETCD_DIRECTORY_VARIABLE);
+        binary = directory.resolve("etcd");
+        environmentFile = directory.resolve("etcd.env");
+        stateDirectory = requiredPath(environment, Setting.STATE_DIR.variable());
+    }
+
+    private static Path requiredPath(Map<String, String> environment, String variable) {
+        return Path.of(Objects.requireNonNull(environment.get(variable), variable + " is not set"))
+                .toAbsolutePath();
+    }
+
+    @Override
+    EtcdDiscovery.Result discover(UnitName unit) {
+        return ChildProcessDiscovery.discover(binary, environmentFile, stateDirectory);
+    }
+
+    @Override
+    Preflight preflight(AgentConfig config, List<Path> sandboxed) {
+        return new HostPreflight(
+                () -> ChildProcessDiscovery.nextStart(binary, environmentFile, stateDirectory),
+                ChildProcessUnit.joinFile(stateDirectory),
+                stateDirectory,
+                config.tls().map(TlsFiles::ca),
+                List.of(),
+                time());
+    }
+
+    @Override
+    EtcdUnit unit(AgentConfig config, StateDirectory state) throws IOException, UnitException {
+        return new ChildProcessUnit(
+                binary, EnvironmentFile.read(environmentFile), state.path(), directory.resolve("etcd.log"));
+    }
+
+    @Override
+    String unitKind() {
+        return "child-process";
+    }
+
+    /** Starts etcd if it is down, as systemd would at boot. */
+    @Override
+    void initializeUnit(EtcdUnit unit, Journal journal, UnitHistory history) throws UnitException {
+        if (!canStartEtcd(journal)) {
+            return;
+        }
+        UnitState state = unit.state();
+        if (state.down()) {
+            log.info("Starting {}", unit.name());
+            history.aboutToStart(state);
+            try {
+                unit.start();
+            } catch (UnitException e) {
+                // The agent keeps running so that it can report the failure.
+                log.error("{}; see also: etcd-agentctl health", e.getMessage());
+            }
+        }
+    }
+
+    /** After an unfinished operation, only crash recovery may decide whether etcd is started. */
+    private static boolean canStartEtcd(Journal journal) {
+        try {
+            return journal.read().flatMap(JournalEntry::unfinished).isEmpty();
+        } catch (JournalException e) {
+            log.error("Not starting etcd: {}", e.getMessage());
+            return false;
+        }
+    }
+
+    @Override
+    BetweenSteps between(AgentConfig config, StateDirectory state) throws UnitException {
+        return new DirectBetweenSteps(directory.resolve("between.d"), state.path());
+    }
+
+    @Override
+    BackupSteps backupSteps(AgentConfig config, StateDirectory state, Time time) throws UnitException {
+        Path hookDirectory = directory.resolve("backup.d");
+        // A separate state directory keeps backup hooks and restart hooks from interfering with each other.
+        return new BackupSteps(
+                hookDirectory,
+                new DirectBetweenSteps(hookDirectory, state.path().resolve("backup-steps")),
+                time);
+    }
+
+    @Override
+    List<Path> etcdPrograms() {
+        List<Path> directories = new ArrayList<>();
+        try {
+            directories.add(binary.toRealPath().resolveSibling("."));
+        } catch (IOException ignored) {
+            // A missing binary is reported when etcd is started.
+        }
+        directories.addAll(super.etcdPrograms());
+        return directories;
+    }
+}

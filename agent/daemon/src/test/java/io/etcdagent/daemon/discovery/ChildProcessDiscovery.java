@@ -1,0 +1,57 @@
+package io.etcdagent.daemon.discovery;
+
+import io.etcdagent.daemon.discovery.ConfigWarnings.Problem;
+import io.etcdagent.daemon.unit.EnvironmentFile;
+import io.etcdagent.daemon.unit.UnitException;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+
+/** The equivalent of {@link EtcdDiscovery} for an etcd that runs as a child process, configured by an environment file. */
+public final class ChildProcessDiscovery {
+
+    private ChildProcessDiscovery() {}
+
+    /** Returns the member that etcd runs when it is started without flags in {@code workingDirectory}. */
+    public static EtcdDiscovery.Result discover(Path binary, Path environmentFile, Path workingDirectory) {
+        Map<String, SourcedValue<String>> environment = new HashMap<>();
+        try {
+            EtcdDiscovery.put(environment, environmentFile, EnvironmentFile.read(environmentFile));
+        } catch (IOException e) {
+            return EtcdDiscovery.Result.nothing(
+                    List.of(EtcdDiscovery.unreadable(environmentFile.toString(), environmentFile, e)));
+        }
+        EtcdCommand command = new EtcdCommand(List.of("etcd"), "", environment, false);
+        return EtcdDiscovery.judge(
+                binary.toString(), command, Optional.empty(), workingDirectory, Optional.empty(), new ArrayList<>());
+    }
+
+    /** Returns the command and settings of the next start. */
+    public static NextStart nextStart(Path binary, Path environmentFile, Path workingDirectory) throws UnitException {
+        Map<String, SourcedValue<String>> environment = new HashMap<>();
+        try {
+            EtcdDiscovery.put(environment, environmentFile, EnvironmentFile.read(environmentFile));
+        } catch (IOException e) {
+            throw new UnitException(
+                    EtcdDiscovery.unreadable("etcd", environmentFile, e).what(), e);
+        }
+        EtcdCommand command =
+                new EtcdCommand(List.of(binary.toString()), "", environment, EtcdCommand.isScript(binary));
+        List<Problem> errors = new ArrayList<>();
+        Optional<ConfigFile> configFile = EtcdDiscovery.configFile("etcd", command, workingDirectory, errors);
+        return new NextStart(
+                "etcd",
+                command,
+                EtcdDiscovery.settings(command, workingDirectory, configFile),
+                configFile,
+                Optional.empty(),
+                List.of(),
+                false,
+                errors,
+                List.of());
+    }
+}
