@@ -138,7 +138,7 @@ def arguments():
         description=__doc__,
         formatter_class=argparse.RawDescriptionHelpFormatter,
         epilog="Example:\n  roll-two-clusters.py --cert me.pem --key me-key.pem --cacert agents-ca.pem \\\n"
-        "      --run kernel-6.1.90 --reason 'kernel 6.1.90' --between upgrade \\\n"
+        "      --run kernel-6.1.90 --reason 'kernel 6.1.90' --hook upgrade \\\n"
         "      staging=s1,s2,s3 production=db1,db2,db3",
     )
     parser.add_argument("clusters", nargs="+", type=cluster, metavar="NAME=HOST[:PORT],...",
@@ -148,7 +148,7 @@ def arguments():
     parser.add_argument("--cacert", required=True, metavar="FILE", help="the CA of the agents' certificates")
     parser.add_argument("--run", required=True, metavar="WORD", help="a name for this run, to continue it later")
     parser.add_argument("--reason", default="", help="reason, for other operators and the audit log")
-    parser.add_argument("--between", metavar="NAME", help="a step to run on each host while its etcd is down")
+    parser.add_argument("--hook", metavar="NAME", help="a step to run on each host while its etcd is down")
     parser.add_argument("--settle", type=float, metavar="SECONDS", help="how long each member must stay healthy")
     parser.add_argument("--timeout", type=float, default=3600, metavar="SECONDS",
                         help="how long to wait for all clusters together (default: 3600)")
@@ -163,8 +163,8 @@ def roll(options):
         raise Stop(USAGE, "the certificates cannot be used: %s" % unusable) from unusable
     deadline = time.monotonic() + options.timeout
     request = {"reason": options.reason}
-    if options.between:
-        request["between"] = options.between
+    if options.hook:
+        request["hook"] = options.hook
     if options.settle is not None:
         request["settleSeconds"] = options.settle
     for name, agents in options.clusters:

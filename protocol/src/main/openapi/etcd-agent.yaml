@@ -2,45 +2,44 @@ openapi: 3.1.0
 info:
   title: etcd-agent
   version: "1"
-  summary: Keeps an etcd member healthy, and restarts it only when the cluster can spare it.
+  summary: Monitors an etcd member and restarts it only when the cluster can tolerate it.
   description: |
-    Served over HTTP/1.1 on the Unix socket /run/etcd-agent/agent.sock of every node that has an etcd member, and, if
-    ETCD_AGENT_LISTEN is set, over TLS 1.3 or 1.2 to clients with a certificate (port 2390 by convention).
+    The API is served over HTTP/1.1 on the Unix socket /run/etcd-agent/agent.sock on every etcd node. If
+    ETCD_AGENT_LISTEN is set, it is also served over mutual TLS 1.2 or 1.3 (port 2390 by convention).
 
-    Member, cluster and lease ids are lower-case hexadecimal, as etcd prints them; times are ISO 8601 in UTC; durations
-    have their unit in their name. A field without a value is left out. Clients must ignore unknown fields; the agent
-    rejects a request body with an unknown field, and does nothing.
+    Member, cluster and lease IDs are lowercase hexadecimal strings, as etcd prints them. Timestamps are ISO 8601 in
+    UTC. Duration fields include the unit in their name. Fields without a value are omitted. Clients must ignore unknown
+    fields. The agent rejects request bodies that contain unknown fields.
 
-    Errors are application/problem+json (RFC 9457). `type` never changes its meaning.
+    Errors are returned as application/problem+json (RFC 9457). The meaning of a problem `type` never changes.
 
-    The number in the path is the version. Within /v1 these may be added: routes, optional parameters, fields in
-    answers, types of problems, values of enumerations where the description of the field says so (kinds and phases of
-    operations, states of rollouts and of their members), and gates. Whatever exists keeps its name, its type and its
-    meaning, and the form of a request that was once accepted stays valid; incompatible changes come under /v2, and /v1
-    is served for at least one more release. So a client must ignore unknown fields, treat an unknown value as
-    "something else", and decide by the `type` of a problem, or, if that is unknown, by the status.
+    The API is versioned by path. Within /v1, a release may add routes, optional parameters, response fields, problem
+    types, gates, and values of extensible enumerations (operation kinds and phases, rollout states and rollout member
+    states). Existing elements keep their name, type and meaning, and a valid request stays valid. Incompatible changes
+    are introduced under /v2, and /v1 is then served for at least one more release. Clients must therefore tolerate
+    unknown fields and enum values, and should branch on the problem `type`, falling back to the HTTP status.
 
-    A POST with an `Idempotency-Key` may be repeated until it is answered: the same key with the same request returns
-    what the first attempt started, also after a restart of the agent, and, for rollouts, also from the agent of another
-    node. The same key with another request is the problem idempotency-key-reused (422), and nothing is done. The agent
-    remembers the keys of the last fifty operations of a node and of the last ten rollouts of a cluster. A refused
-    request has started nothing, and is checked again when it is repeated. DELETE and unlock name what they end, and to
-    pause, resume or abort a rollout sets its state: a key changes nothing there.
+    A POST with an `Idempotency-Key` is safe to retry. Repeating the same key and request returns the operation or
+    rollout that the first attempt started, even after an agent restart and, for rollouts, from any agent in the
+    cluster. Reusing a key with a different request fails with idempotency-key-reused (422) and has no effect. Keys are
+    retained for the last 50 operations per node and the last 10 rollouts per cluster. A refused request starts nothing
+    and is evaluated again on retry. DELETE, unlock, pause, resume and abort identify their target or set a state, so
+    they ignore the key.
 
-    Streams are lines of JSON (application/x-ndjson); an empty line only shows that the stream is alive, and is sent
-    after fifteen seconds without another line. If a stream of events is interrupted, request it again, at any node for a
-    rollout: each event contains the whole state.
+    Streams are newline-delimited JSON (application/x-ndjson). An empty line is sent as a heartbeat after 15 seconds of
+    inactivity. Each event contains the complete state, so an interrupted event stream can be requested again (for a
+    rollout, from any node).
 
-    The `x-role` of each operation is the minimum role that it needs. On the Unix socket root and the user that the
-    agent runs as have `operate`, and anyone else who can open the socket has `observe`. Over TLS the names in the
-    client's certificate decide (ETCD_AGENT_REMOTE_OBSERVE, _INSPECT, _OPERATE); a client that is on no list has no
-    role. `operate` includes `inspect`, which includes `observe`.
+    `x-role` is the minimum role that an operation requires. `operate` includes `inspect`, which includes `observe`. On
+    the Unix socket, root and the agent's user have `operate`, and all other users who can open the socket have
+    `observe`. Over TLS, the role is determined by the names in the client certificate (ETCD_AGENT_REMOTE_OBSERVE,
+    _INSPECT, _OPERATE). Unlisted clients have no role.
 
-    HEAD works wherever GET does. The request line and the headers may have 8 KiB each, the body 64 KiB. Over TLS a client
-    may have 32 connections and 8 streams per certificate at a time, and all clients together one watch of the data and
-    two other answers that list data; the connection that was idle the longest is closed when another needs its place. A
-    connection is also closed when no complete request arrives for a minute, when its client reads nothing for a minute,
-    when that client's certificate expires, or when no current CA has signed it.
+    HEAD is supported wherever GET is. The request line and the headers are limited to 8 KiB each, and the body to 64
+    KiB. Over TLS, each certificate is limited to 32 connections and 8 concurrent streams, and all remote clients share
+    a limit of one watch and two concurrent data reads. At the connection limit, the longest-idle connection is closed.
+    A connection is also closed if no complete request arrives for a minute, if the client reads nothing for a minute,
+    or if the client certificate expires or is no longer trusted.
   license:
     name: Apache-2.0
     identifier: Apache-2.0
@@ -48,10 +47,10 @@ servers:
   - url: http://localhost
     description: "For example: curl --unix-socket /run/etcd-agent/agent.sock http://localhost/v1/health"
   - url: https://{node}:{port}
-    description: "For example: curl --cacert ca.pem --cert me.pem --key me-key.pem https://10.0.0.1:2390/v1/health"
+    description: "For example: curl --cacert ca.pem --cert client.pem --key client-key.pem https://10.0.0.1:2390/v1/health"
     variables:
-      node: { default: localhost, description: An address of a node that has an etcd member. }
-      port: { default: "2390", description: The port of ETCD_AGENT_LISTEN. }
+      node: { default: localhost, description: The address of an etcd node. }
+      port: { default: "2390", description: The port configured in ETCD_AGENT_LISTEN. }
 security:
   - clientCertificate: []
   - {}
@@ -61,11 +60,11 @@ paths:
     get:
       operationId: health
       x-role: observe
-      summary: The health of this node and of the cluster
+      summary: Get the health of this node and the cluster
       description: |
-        Works without a quorum. Returns the result of the last check, which is at most some seconds old (ageMillis).
-        With fresh=true the agent checks again first; if that takes more than 8 s, or too many others are waiting for
-        it, it returns the last result.
+        Does not require a quorum. Returns the result of the latest check, which is at most a few seconds old (see
+        ageMillis). With fresh=true, the agent runs a new check first. If that takes longer than 8 s, or too many
+        requests are already waiting, the latest result is returned instead.
       parameters:
         - name: fresh
           in: query
@@ -73,12 +72,14 @@ paths:
           example: true
       responses:
         "200":
-          description: Both are healthy or degraded.
+          description: The node and the cluster are healthy or degraded.
           content:
             application/json:
               schema: { $ref: "#/components/schemas/HealthReport" }
         "503":
-          description: The node or the cluster is unavailable. The body is still a report, unless the agent is too busy to answer.
+          description: |
+            The node or the cluster is unavailable. The body is a health report, or a problem if the agent is
+            overloaded.
           content:
             application/json:
               schema: { $ref: "#/components/schemas/HealthReport" }
@@ -90,8 +91,8 @@ paths:
     get:
       operationId: livez
       x-role: observe
-      summary: Whether the agent answers
-      description: Says nothing about etcd.
+      summary: Liveness probe
+      description: Checks only that the agent responds, not etcd.
       responses:
         "200": { $ref: "#/components/responses/Ok" }
         default: { $ref: "#/components/responses/Problem" }
@@ -100,8 +101,8 @@ paths:
     get:
       operationId: readyz
       x-role: observe
-      summary: Whether this node is ready, for probes that read only the status
-      description: The problem not-ready (503) if the node or the cluster is unavailable, or if the last report of their health is stale.
+      summary: Readiness probe
+      description: Returns not-ready (503) if the node or the cluster is unavailable, or if the health report is stale.
       responses:
         "200": { $ref: "#/components/responses/Ok" }
         default: { $ref: "#/components/responses/Problem" }
@@ -110,13 +111,13 @@ paths:
     get:
       operationId: metrics
       x-role: observe
-      summary: The agent's metrics, in Prometheus' text format
-      description: >-
-        Version 0.0.4 of the format. The page shows the results of the agent's last checks, and how old they are
-        (etcd_agent_health_age_seconds, etcd_agent_measures_age_seconds). etcd-agent-metrics(7) describes all metrics.
+      summary: Get metrics in the Prometheus text format
+      description: |
+        Uses version 0.0.4 of the format. The values come from the agent's latest checks, whose age is also exported.
+        See etcd-agent-metrics(7) for all metrics.
       responses:
         "200":
-          description: The page.
+          description: The metrics.
           content:
             text/plain:
               schema: { type: string }
@@ -126,7 +127,7 @@ paths:
                     # HELP etcd_agent_build_info The version of this agent; always 1.
                     # TYPE etcd_agent_build_info gauge
                     etcd_agent_build_info{version="0.1.0"} 1
-                    # HELP etcd_agent_member_raft_lag_entries Number of entries that the member is behind the newest committed entry that any member knows.
+                    # HELP etcd_agent_member_raft_lag_entries Number of entries by which the member lags the highest commit index.
                     # TYPE etcd_agent_member_raft_lag_entries gauge
                     etcd_agent_member_raft_lag_entries{member="etcd-1",member_id="7c37f7dc10558fae"} 0
         default: { $ref: "#/components/responses/Problem" }
@@ -135,7 +136,7 @@ paths:
     get:
       operationId: node
       x-role: observe
-      summary: An overview of this node, the cluster, and running operations
+      summary: Get an overview of this node, the cluster and running operations
       responses:
         "200":
           description: The overview.
@@ -148,10 +149,10 @@ paths:
     get:
       operationId: members
       x-role: observe
-      summary: The members and what each said when it was asked directly
+      summary: List the members with their individually probed status
       responses:
         "200":
-          description: The list; `stale` if it is cached from earlier.
+          description: The member list. `stale` is true if it is a cached copy.
           content:
             application/json:
               schema: { $ref: "#/components/schemas/MembersView" }
@@ -161,11 +162,11 @@ paths:
     get:
       operationId: alarms
       x-role: observe
-      summary: The active alarms, what each means, and what to do next
-      description: Needs a quorum.
+      summary: List the active alarms with descriptions and remedies
+      description: Requires a quorum.
       responses:
         "200":
-          description: As all members agree.
+          description: The active alarms.
           content:
             application/json:
               schema: { $ref: "#/components/schemas/AlarmsView" }
@@ -175,10 +176,10 @@ paths:
     get:
       operationId: gates
       x-role: observe
-      summary: Whether this member could be restarted now
+      summary: Check whether the local member can be restarted now
       responses:
         "200":
-          description: Every stop gate, with its evidence.
+          description: All stop gates with their evidence.
           content:
             application/json:
               schema: { $ref: "#/components/schemas/GatesReport" }
@@ -188,13 +189,13 @@ paths:
     get:
       operationId: diagnosis
       x-role: observe
-      summary: Why the member of this node is down or sick
-      description: >-
-        Checks the unit, the data directory, the cluster and etcd's log again. Works without a quorum and while etcd is
-        down; it takes as long as a health check and reading the journal.
+      summary: Diagnose why the local member is down or unhealthy
+      description: |
+        Inspects the unit, the data directory, the cluster and etcd's log. Works without a quorum and while etcd is
+        down. Takes as long as a health check plus reading the journal.
       responses:
         "200":
-          description: What is wrong, the cause first; nothing, if nothing was found.
+          description: The findings, root cause first. The list is empty if no problem was found.
           content:
             application/json:
               schema: { $ref: "#/components/schemas/DiagnosisReport" }
@@ -204,10 +205,10 @@ paths:
     get:
       operationId: lock
       x-role: observe
-      summary: Who holds the restart lock, who waits for it, and which member is down on purpose
+      summary: Get the restart lock holder, its waiters and the disruption record
       responses:
         "200":
-          description: As read from etcd.
+          description: The current state in etcd.
           content:
             application/json:
               schema: { $ref: "#/components/schemas/LockView" }
@@ -217,22 +218,22 @@ paths:
     post:
       operationId: unlock
       x-role: operate
-      summary: Remove the disruption record in place of its owner
+      summary: Remove the disruption record on behalf of its owner
       description: |
-        Refused unless the request names the operation in the record. Without force, only the agent of the recorded
-        member accepts it, while no operation is running there and the member is healthy: no other agent can know that
-        nothing is about to be stopped there. Takes no query parameters.
+        The request must name the operation in the record. Without force, only the agent of the recorded member accepts
+        the request, and only if no operation is running there and the member is healthy, because other agents cannot
+        rule out an imminent stop. Takes no query parameters.
       requestBody:
         required: true
         content:
           application/json:
             schema: { $ref: "#/components/schemas/UnlockRequest" }
             examples:
-              healthyAgain: { value: { operation: 5f3a, reason: "its agent was removed, and the member is healthy again" } }
-              hostIsGone: { value: { operation: 5f3a, reason: "the host burnt down", force: true } }
+              memberHealthy: { value: { operation: 5f3a, reason: "agent uninstalled, member is healthy" } }
+              hostLost: { value: { operation: 5f3a, reason: "host permanently lost", force: true } }
       responses:
         "200":
-          description: The record is gone; the lock as read from etcd afterwards.
+          description: The record was removed. The body is the resulting lock state.
           content:
             application/json:
               schema: { $ref: "#/components/schemas/LockView" }
@@ -242,11 +243,12 @@ paths:
     post:
       operationId: acceptRollback
       x-role: operate
-      summary: Declare that the cluster, or a member, was restored on purpose
+      summary: Accept an intentional restore of the cluster or a member
       description: |
-        Ends the reports of lost writes and rolled-back members on all nodes, and aborts an active rollout. If the restored
-        cluster has a new ID, the agents beside its members move to it. Refused without a quorum, while two clusters are
-        live or the previous one could have a quorum, and if the members' data differs. Takes no query parameters.
+        Clears the reports of lost writes and rolled-back members on all nodes and aborts any active rollout. If the
+        restored cluster has a new ID, the agents on its nodes adopt that ID. Refused if there is no quorum, if two
+        clusters are live, if the previous cluster could still have a quorum, or if the members' data differs. Takes no
+        query parameters.
       requestBody:
         required: true
         content:
@@ -256,7 +258,7 @@ paths:
               restored: { value: { reason: "restored last night's snapshot" } }
       responses:
         "200":
-          description: Accepted. The other agents follow within seconds.
+          description: Accepted. The other agents apply the change within seconds.
           content:
             application/json:
               schema: { $ref: "#/components/schemas/AcceptedRollback" }
@@ -266,10 +268,10 @@ paths:
     get:
       operationId: agents
       x-role: observe
-      summary: The agents that are alive
+      summary: List the live agents
       responses:
         "200":
-          description: As they registered themselves in etcd.
+          description: The agents registered in etcd.
           content:
             application/json:
               schema: { $ref: "#/components/schemas/AgentsView" }
@@ -279,11 +281,11 @@ paths:
     get:
       operationId: operations
       x-role: observe
-      summary: The operations of this node, newest first
-      description: The last fifty, including those before a restart of the agent.
+      summary: List the operations on this node, latest first
+      description: Returns the last 50 operations. The history survives agent restarts.
       responses:
         "200":
-          description: The list.
+          description: The operations.
           content:
             application/json:
               schema: { $ref: "#/components/schemas/OperationsView" }
@@ -291,8 +293,8 @@ paths:
     post:
       operationId: startOperation
       x-role: operate
-      summary: Restart, stop or start the member of this node
-      description: Returns at once. Takes no query parameters.
+      summary: Start an operation on the local member
+      description: Returns immediately. Takes no query parameters.
       parameters:
         - $ref: "#/components/parameters/IdempotencyKey"
       requestBody:
@@ -302,20 +304,20 @@ paths:
             schema: { $ref: "#/components/schemas/OperationRequest" }
             examples:
               restart: { value: { kind: restart, reason: new certificates, settleSeconds: 5 } }
-              restartWithAStep: { value: { kind: restart, reason: etcd 3.5.21, between: upgrade-etcd } }
-              reboot: { value: { kind: restart, reason: new kernel, between: reboot } }
-              onlyAsked: { value: { kind: restart, dryRun: true } }
-              overASoftGate: { value: { kind: restart, reason: clients come and go, overrides: [settled] } }
-              stop: { value: { kind: stop, reason: a new disk } }
+              restartWithHook: { value: { kind: restart, reason: etcd 3.5.21, hook: upgrade-etcd } }
+              reboot: { value: { kind: restart, reason: new kernel, hook: reboot } }
+              dryRun: { value: { kind: restart, dryRun: true } }
+              overrideSoftGate: { value: { kind: restart, reason: urgent certificate rotation, overrides: [settled] } }
+              stop: { value: { kind: stop, reason: disk replacement } }
               start: { value: { kind: start } }
               rebootLock: { value: { kind: reboot-lock, reason: unattended upgrades } }
               defragment: { value: { kind: defragment } }
-              recover: { value: { kind: recover, reason: its disk was restored from an image } }
+              recover: { value: { kind: recover, reason: disk restored from an image } }
               rebuild: { value: { kind: rebuild, cluster: cdf818194e3a8c32, backup: etcd-20261123T030000Z-r41.db } }
               clearAlarm: { value: { kind: clear-alarm, keepRevisions: 1000 } }
       responses:
         "202":
-          description: The operation has started; follow it at its Location plus /events.
+          description: The operation has started. Append /events to the Location to follow it.
           headers:
             Location: { $ref: "#/components/headers/Location" }
           content:
@@ -329,10 +331,10 @@ paths:
     get:
       operationId: operation
       x-role: observe
-      summary: One operation
+      summary: Get an operation
       responses:
         "200":
-          description: As it stands.
+          description: The current state of the operation.
           content:
             application/json:
               schema: { $ref: "#/components/schemas/OperationView" }
@@ -340,11 +342,11 @@ paths:
     delete:
       operationId: cancelOperation
       x-role: operate
-      summary: Cancel an operation while nothing is down
+      summary: Cancel an operation before it stops etcd
       description: Refused once etcd is being stopped.
       responses:
         "200":
-          description: The operation as it stands now.
+          description: The current state of the operation.
           content:
             application/json:
               schema: { $ref: "#/components/schemas/OperationView" }
@@ -356,13 +358,13 @@ paths:
     get:
       operationId: operationEvents
       x-role: observe
-      summary: Every event of an operation, until it has ended
+      summary: Stream the events of an operation until it finishes
       description: |
-        One event per line; an empty line only shows that the stream is alive. The stream ends when the operation has
-        ended or the agent stops; the state in the last event shows which. A client that does not read is disconnected.
+        Sends one event per line, with empty lines as heartbeats. The stream ends when the operation finishes or the
+        agent stops, which the state in the last event distinguishes. Slow clients are disconnected.
 
-        After a restart of the agent the numbers of the events continue, and so does the operation until everything is
-        cleaned up. The stream begins with the newest 200 events so far.
+        After an agent restart, the operation continues until cleanup is complete, and sequence numbers continue. The
+        stream starts by replaying up to 200 past events.
       responses:
         "200":
           description: The stream.
@@ -375,10 +377,10 @@ paths:
     get:
       operationId: rollouts
       x-role: observe
-      summary: The last ten rollouts
+      summary: List the last 10 rollouts
       responses:
         "200":
-          description: Newest first.
+          description: The rollouts, latest first.
           content:
             application/json:
               schema: { $ref: "#/components/schemas/RolloutsView" }
@@ -386,10 +388,10 @@ paths:
     post:
       operationId: startRollout
       x-role: operate
-      summary: Restart, or defragment, the members of the cluster, one at a time
+      summary: Restart or defragment the cluster members one at a time
       description: |
-        Returns at once. At most one rollout is running or paused: refused while there is one. A dry run answers with the
-        plan, state planned, whether the gates are open or not. Takes no query parameters.
+        Returns immediately. Refused while another rollout is running or paused. A dry run returns the plan in state
+        planned, whether or not the gates pass. Takes no query parameters.
       parameters:
         - $ref: "#/components/parameters/IdempotencyKey"
       requestBody:
@@ -400,13 +402,13 @@ paths:
             examples:
               restartAll: { value: { } }
               restartSome: { value: { reason: new certificates, members: [etcd-1, 9bf1b35fc7761a23], settleSeconds: 5 } }
-              rebootAtNight: { value: { between: reboot-if-required, window: "Sat 02:00-05:00", reason: security updates } }
-              upgrade: { value: { kind: restart, between: upgrade-etcd, ifVersionOlderThan: 3.5.21, reason: etcd 3.5.21 } }
+              rebootAtNight: { value: { hook: reboot-if-required, window: "Sat 02:00-05:00", reason: security updates } }
+              upgrade: { value: { kind: restart, hook: upgrade-etcd, ifVersionOlderThan: 3.5.21, reason: etcd 3.5.21 } }
               defragmentAll: { value: { kind: defragment, failureBudget: 1 } }
-              planned: { value: { dryRun: true } }
+              dryRun: { value: { dryRun: true } }
       responses:
         "202":
-          description: The rollout has started, and the agents carry it out; or it was only planned.
+          description: The rollout has started or, for a dry run, has been planned.
           headers:
             Location: { $ref: "#/components/headers/Location" }
           content:
@@ -418,10 +420,10 @@ paths:
     get:
       operationId: rollout
       x-role: observe
-      summary: The rollout that is running or paused, or the last one that ended
+      summary: Get the active rollout, or the most recent one
       responses:
         "200":
-          description: As it stands.
+          description: The current state of the rollout.
           content:
             application/json:
               schema: { $ref: "#/components/schemas/RolloutView" }
@@ -431,12 +433,12 @@ paths:
     get:
       operationId: rolloutEvents
       x-role: observe
-      summary: The current rollout now and after each change, until it has ended or is paused
+      summary: Stream the state of the current rollout until it finishes or is paused
       description: |
-        One state per line; otherwise like the events of an operation. If a rollout is paused while a member is being
-        restarted, the stream goes on until that member is done.
+        Sends the current state and then one line per change, in the same way as operation events. If the rollout is
+        paused while a member is restarting, the stream continues until that member is done.
 
-        The `revision` of a state is the same at every agent.
+        A state has the same `revision` on every agent.
       responses:
         "200":
           description: The stream.
@@ -449,21 +451,21 @@ paths:
     post:
       operationId: pauseRollout
       x-role: operate
-      summary: Pause the rollout, so that no further member is stopped
+      summary: Pause the rollout so that no further member is stopped
       description: |
-        A member that is waiting for its turn or for a gate keeps its place; a member whose etcd is already down is
-        started and verified first. Takes no query parameters.
+        A member that is queued or waiting for a gate keeps its position. A member that is already down is started and
+        verified first. Takes no query parameters.
       requestBody:
         required: true
         content:
           application/json:
             schema: { $ref: "#/components/schemas/RolloutChangeRequest" }
             examples:
-              theCurrentOne: { value: { } }
-              thatVeryOne: { value: { rollout: r1, reason: lunch } }
+              current: { value: { } }
+              byId: { value: { rollout: r1, reason: incident review } }
       responses:
         "200":
-          description: The rollout as it stands now.
+          description: The current state of the rollout.
           content:
             application/json:
               schema: { $ref: "#/components/schemas/RolloutView" }
@@ -475,19 +477,19 @@ paths:
       x-role: operate
       summary: Resume a paused rollout
       description: |
-        Members that failed are tried again. A client that repeats a request whose answer was lost sets `pausedSince`, or it
-        might also retry a member that has failed in between. Takes no query parameters.
+        Failed members are retried. When retrying this request after a lost response, set `pausedSince` to avoid
+        resuming a later pause caused by a new failure. Takes no query parameters.
       requestBody:
         required: true
         content:
           application/json:
             schema: { $ref: "#/components/schemas/RolloutChangeRequest" }
             examples:
-              theCurrentOne: { value: { } }
-              thatVeryOne: { value: { rollout: r1, reason: lunch } }
+              current: { value: { } }
+              byId: { value: { rollout: r1, reason: incident review } }
       responses:
         "200":
-          description: The rollout as it stands now.
+          description: The current state of the rollout.
           content:
             application/json:
               schema: { $ref: "#/components/schemas/RolloutView" }
@@ -498,19 +500,18 @@ paths:
       operationId: abortRollout
       x-role: operate
       summary: Abort the rollout
-      description: |
-        A member whose etcd is already down is still started and verified. Takes no query parameters.
+      description: A member that is already down is still started and verified. Takes no query parameters.
       requestBody:
         required: true
         content:
           application/json:
             schema: { $ref: "#/components/schemas/RolloutChangeRequest" }
             examples:
-              theCurrentOne: { value: { } }
-              thatVeryOne: { value: { rollout: r1, reason: lunch } }
+              current: { value: { } }
+              byId: { value: { rollout: r1, reason: incident review } }
       responses:
         "200":
-          description: The rollout as it stands now.
+          description: The current state of the rollout.
           content:
             application/json:
               schema: { $ref: "#/components/schemas/RolloutView" }
@@ -520,29 +521,29 @@ paths:
     get:
       operationId: backups
       x-role: observe
-      summary: The backups on this node, and the newest of the cluster
+      summary: List the backups on this node and the latest backup of the cluster
       responses:
         "200":
-          description: As they were found at most a minute ago.
+          description: The backups. The list is at most one minute old.
           content:
             application/json:
               schema: { $ref: "#/components/schemas/BackupsView" }
         default: { $ref: "#/components/responses/Problem" }
     post:
-      operationId: beginBackup
+      operationId: startBackup
       x-role: operate
-      summary: Make a backup on this node now, or verify those that are there
+      summary: Create a backup on this node, or verify the existing backups
       description: |
-        Returns at once; `task` shows when it is over, and how it ended. If the same task is running already, nothing
-        else is started, and that one is returned; if the other one is, the answer is the problem conflict (409). Works
-        without a quorum. Takes no query parameters.
+        Returns immediately. Poll `task` for the result. If the same kind of task is already running, that task is
+        returned. If the other kind is running, the request fails with conflict (409). Does not require a quorum. Takes
+        no query parameters.
       requestBody:
         required: true
         content:
           application/json:
             schema: { $ref: "#/components/schemas/BackupRequest" }
             examples:
-              now: { value: { } }
+              create: { value: { } }
               verify: { value: { verify: true } }
       responses:
         "202":
@@ -556,26 +557,26 @@ paths:
     get:
       operationId: keys
       x-role: inspect
-      summary: The keys under a prefix, in the order of their bytes
+      summary: List the keys under a prefix in byte order
       description: |
-        One InspectLine per line: the head, then the keys, then the end or a problem. An answer without one of these two
-        is incomplete. An empty line only shows that the answer is alive. All keys are from one revision, however long
-        the answer takes; if that revision is compacted meanwhile, the answer ends with the problem compacted. The agent
-        reads as fast as the client; a client that reads nothing for a minute is disconnected. Only a few such answers
-        are possible at a time; one more is the problem busy (503).
+        Sends one InspectLine per line: the header, the keys, and finally the trailer or a problem. A response without
+        that last line is incomplete. Empty lines are heartbeats. All keys are read at the same revision. If that
+        revision is compacted during the read, the response ends with the problem compacted. The agent reads only as
+        fast as the client, and disconnects a client that reads nothing for a minute. The number of concurrent reads is
+        limited, and excess requests fail with busy (503).
       parameters:
         - $ref: "#/components/parameters/Prefix"
         - $ref: "#/components/parameters/Revision"
         - $ref: "#/components/parameters/Consistency"
         - name: keysOnly
           in: query
-          description: Do not read the values, so that their sizes are not known.
+          description: Do not read values. Value sizes are omitted as well.
           example: true
           schema: { type: boolean, default: false }
         - name: valueBytes
           in: query
           example: 16
-          description: How many bytes of each value to send at most.
+          description: The maximum number of bytes to return per value.
           schema: { type: integer, format: int32, minimum: 0, default: 0 }
       responses:
         "200": { $ref: "#/components/responses/Lines" }
@@ -586,20 +587,20 @@ paths:
       - name: key
         in: path
         required: true
-        description: The key, percent-encoded; its bytes need not be text, and a slash is %2F.
+        description: The percent-encoded key, which may contain arbitrary bytes. Encode a slash as %2F.
         example: app/one
         schema: { type: string }
     get:
       operationId: key
       x-role: inspect
-      summary: One key, as a list of none or one
+      summary: Get a key, as a list of zero or one elements
       parameters:
         - $ref: "#/components/parameters/Revision"
         - $ref: "#/components/parameters/Consistency"
         - name: valueBytes
           in: query
           example: 16
-          description: How many bytes of the value to send at most; by default all of it.
+          description: The maximum number of value bytes to return. Defaults to the whole value.
           schema: { type: integer, format: int32, minimum: 0 }
       responses:
         "200": { $ref: "#/components/responses/Lines" }
@@ -609,17 +610,17 @@ paths:
     get:
       operationId: tables
       x-role: inspect
-      summary: The keys under a prefix, counted into a tree of prefixes that end at a slash
+      summary: Summarize the keys under a prefix as a tree of slash-delimited prefixes
       description: |
-        Lines as for /v1/keys, with a table for each prefix, the largest first, each followed by those within it. If
-        there are too many for the agent's memory, the smallest within a prefix are combined into one, with their
-        number.
+        Uses the same line format as /v1/keys, with one table per prefix. Tables are sorted largest first, and each is
+        followed by its children. If there are too many tables to fit in memory, the smallest children of a prefix are
+        merged into one entry.
       parameters:
         - $ref: "#/components/parameters/Prefix"
         - name: depth
           in: query
           example: 3
-          description: Number of levels of prefixes below the requested one.
+          description: The number of prefix levels below the requested prefix.
           schema: { type: integer, format: int32, minimum: 0, maximum: 32, default: 2 }
         - $ref: "#/components/parameters/Revision"
         - $ref: "#/components/parameters/Consistency"
@@ -631,8 +632,10 @@ paths:
     get:
       operationId: leases
       x-role: inspect
-      summary: The leases, with their keys and their time to live
-      description: Lines as for /v1/keys. With consistency=s only the IDs, because only the leader knows the rest.
+      summary: List the leases with their keys and TTLs
+      description: |
+        Uses the same line format as /v1/keys. With consistency=s, only the IDs are returned, because only the leader
+        has the details.
       parameters:
         - $ref: "#/components/parameters/Consistency"
       responses:
@@ -643,21 +646,21 @@ paths:
     get:
       operationId: watch
       x-role: inspect
-      summary: Every change under a prefix, as it happens
+      summary: Watch for changes under a prefix
       description: |
-        Lines as for /v1/keys, until the client closes the stream, or with a problem in the last line: compacted, if
-        changes were lost before they were sent.
+        Uses the same line format as /v1/keys. The stream continues until the client closes it or an error occurs. If
+        changes are compacted before they are sent, the last line is the problem compacted.
       parameters:
         - $ref: "#/components/parameters/Prefix"
         - name: revision
           in: query
           example: 7
-          description: The first revision whose changes are sent; by default only new changes.
+          description: The revision to start watching from. By default, only new changes are sent.
           schema: { type: integer, format: int64, minimum: 0, default: 0 }
         - name: valueBytes
           in: query
           example: 16
-          description: How many bytes of each value to send at most; by default all of it.
+          description: The maximum number of bytes to return per value. Defaults to the whole value.
           schema: { type: integer, format: int32, minimum: 0 }
       responses:
         "200": { $ref: "#/components/responses/Lines" }
@@ -667,11 +670,11 @@ paths:
     get:
       operationId: users
       x-role: inspect
-      summary: The users that etcd knows
-      description: Needs a quorum, and, where authentication is on, etcd's root role for the agent's user.
+      summary: List the etcd users
+      description: Requires a quorum. If authentication is enabled, the agent's etcd user must have the root role.
       responses:
         "200":
-          description: The list.
+          description: The users.
           content:
             application/json:
               schema: { $ref: "#/components/schemas/UsersView" }
@@ -681,11 +684,11 @@ paths:
     get:
       operationId: roles
       x-role: inspect
-      summary: The roles that etcd knows, and what they permit
-      description: Needs a quorum, and, where authentication is on, etcd's root role for the agent's user.
+      summary: List the etcd roles and their permissions
+      description: Requires a quorum. If authentication is enabled, the agent's etcd user must have the root role.
       responses:
         "200":
-          description: The list.
+          description: The roles.
           content:
             application/json:
               schema: { $ref: "#/components/schemas/RolesView" }
@@ -695,15 +698,15 @@ paths:
     get:
       operationId: snapshot
       x-role: inspect
-      summary: A member's backend file, as it is at one moment
+      summary: Download a point-in-time snapshot of a member's database
       description: |
-        The bytes of the file, followed by their SHA-256 in 32 bytes; Content-Length is the total. A shorter answer is
-        incomplete and cannot be continued, because no two snapshots are the same. Works without a quorum.
+        The body is the database file followed by its 32-byte SHA-256, and Content-Length covers both. An interrupted
+        download cannot be resumed, because no two snapshots are identical. Does not require a quorum.
       parameters:
         - name: member
           in: query
           example: etcd-2
-          description: Name or ID of the member; by default this agent's member.
+          description: The member name or ID. Defaults to the local member.
           schema: { type: string }
       responses:
         "200":
@@ -717,7 +720,7 @@ paths:
     get:
       operationId: openapi
       x-role: observe
-      summary: This document
+      summary: Get this document
       responses:
         "200":
           description: The document.
@@ -730,26 +733,27 @@ components:
   securitySchemes:
     clientCertificate:
       type: mutualTLS
-      description: Over TCP. On the Unix socket the kernel identifies the client.
+      description: Required over TCP. On the Unix socket, the client is identified by its peer credentials.
 
   parameters:
     Prefix:
       name: prefix
       in: query
       example: /app/
-      description: Only keys that begin with it; percent-encoded, and its bytes need not be text.
+      description: Return only keys with this percent-encoded prefix, which may contain arbitrary bytes.
       schema: { type: string, default: "" }
     Revision:
       name: revision
       in: query
       example: 7
-      description: The store as it was at this revision; by default as it is now.
+      description: The revision to read at. Defaults to the current revision.
       schema: { type: integer, format: int64, minimum: 0, default: 0 }
     Consistency:
       name: consistency
       in: query
       example: s
-      description: l reads through the quorum; s reads what one member has applied, which works without a quorum and may be stale.
+      description: |
+        Linearizable (l) reads require a quorum. Serializable (s) reads are served by a single member and may be stale.
       schema: { type: string, enum: [l, s], default: l }
     OperationId:
       name: id
@@ -760,7 +764,8 @@ components:
     IdempotencyKey:
       name: Idempotency-Key
       in: header
-      description: Chosen by the client, the same for each attempt at the same request; a new request takes a new one.
+      description: |
+        A client-chosen key. Use the same key for all retries of a request, and a new key for each new request.
       schema:
         type: string
         pattern: "^[\\x21-\\x7e]{1,128}$"
@@ -768,35 +773,35 @@ components:
 
   headers:
     Location:
-      description: Where to find what was started.
+      description: The path of the created resource.
       schema: { type: string, format: uri-reference }
 
   responses:
     Ok:
-      description: Yes.
+      description: The check passed.
       content:
         text/plain:
           schema: { type: string }
     Lines:
-      description: The lines.
+      description: A stream of JSON lines.
       content:
         application/x-ndjson:
           schema: { $ref: "#/components/schemas/InspectLine" }
     Problem:
-      description: What went wrong, what it means, and what to do next.
+      description: The error, its cause and the suggested next step.
       content:
         application/problem+json:
           schema: { $ref: "#/components/schemas/Problem" }
 
   schemas:
     Problem:
-      description: An error as RFC 9457 describes it.
+      description: An RFC 9457 problem document.
       type: object
       required: [type, title, status, detail]
       properties:
         type:
           type: string
-          description: Names the kind of problem and never changes its meaning. New ones may be added.
+          description: Identifies the problem type. Its meaning never changes, but new types may be added.
           examples:
             - /problems/bad-request
             - /problems/forbidden
@@ -816,88 +821,100 @@ components:
             - /problems/unavailable
         title: { type: string }
         status: { type: integer, format: int32, description: The HTTP status. }
-        detail: { type: string, description: "What happened here, what it means, and what to do next." }
+        detail: { type: string, description: "The error, its cause and the suggested next step." }
         gates:
           type: array
-          description: For a refusal, the gates that failed.
+          description: The failed gates, if the request was refused by gates.
           items: { $ref: "#/components/schemas/GateView" }
         conflict: { $ref: "#/components/schemas/ConflictView" }
 
     ConflictView:
-      description: "For a conflict, or a key that was used before: the operation of this node, or the rollout, that is in the way."
+      description: |
+        The local operation or the rollout that conflicts with the request or already uses its idempotency key.
       type: object
       required: [id, kind, state, location]
       properties:
         id: { type: string }
-        kind: { type: string, description: "Of an operation its OperationKind, of a rollout its RolloutKind.", examples: [restart, defragment] }
-        state: { type: string, description: "Its OperationState or RolloutState, when the request was refused.", examples: [running, paused] }
-        location: { type: string, format: uri-reference, description: "Where to find it, and, with /events appended, to follow it." }
+        kind: { type: string, description: An OperationKind or a RolloutKind., examples: [restart, defragment] }
+        state: { type: string, description: The OperationState or RolloutState at the time of the refusal., examples: [running, paused] }
+        location: { type: string, format: uri-reference, description: The path of the resource. Append /events to follow it. }
 
     Verdict:
       description: |
-        healthy: all checks passed. degraded: it works, but something is wrong, as the reasons say. unavailable: it does
-        not work; for a cluster, there is no quorum.
+        - healthy: all checks passed.
+        - degraded: working, but with the problems listed in the reasons.
+        - unavailable: not working. For a cluster, this means that there is no quorum.
       type: string
       enum: [healthy, degraded, unavailable]
 
     MemberVerdict:
       description: |
-        healthy: a linearizable read through this member succeeded. unhealthy: it answered, but is not healthy.
-        unreachable: nothing answered on any of its client URLs. unstarted: it was added and has not joined yet.
-        rolled-back: its disk was restored to an earlier state, so writes that it acknowledged may be missing, and it
-        may have voted twice; the verdict stays, however well the member answers, until it is replaced.
+        - healthy: a linearizable read through this member succeeded.
+        - unhealthy: the member responded but is not healthy.
+        - unreachable: none of its client URLs responded.
+        - unstarted: the member was added but has not joined yet.
+        - rolled-back: its disk was restored to an earlier state, so it may have lost acknowledged writes or voted
+          twice. This verdict persists until the member is replaced.
       type: string
       enum: [healthy, unhealthy, unreachable, unstarted, rolled-back]
 
     Phase:
       description: |
-        The phases of an operation, in their order. A defragmentation has defragment instead of arm to start;
-        clear-alarm has check, mark, compact, defragment and clear. Only a recovery has snapshot, remove, move-aside,
-        add, catch-up, promote and compare; a rebuild has check, stop, move-aside, start, verify and clear.
+        The phases of an operation, in execution order. A defragmentation runs defragment instead of arm-timer through
+        start. clear-alarm runs check, record, compact, defragment and cleanup. snapshot, remove, move-aside, add,
+        catch-up, promote and compare are recovery phases. A rebuild runs check, stop, move-aside, start, verify and
+        cleanup.
       type: string
-      enum: [queue, check, hand-over, snapshot, mark, compact, defragment, arm, stop, between, remove, move-aside, add, start, catch-up, promote, verify, compare, clear]
+      enum: [queue, check, move-leader, snapshot, record, compact, defragment, arm-timer, stop, hook, remove, move-aside, add, start, catch-up, promote, verify, compare, cleanup]
 
     OperationKind:
       description: |
-        restart: stop etcd, start it again, wait until it has caught up. stop: stop etcd and keep it down until the next
-        start. start: start etcd after a stop, wait until it has caught up. reboot-lock: let other programs reboot the
-        host; once this has succeeded, no other member is stopped until the host has rebooted and its member has caught
-        up, or until the next start. defragment: have etcd rewrite its backend file without the free pages; it keeps
-        running, but does not answer meanwhile. clear-alarm: clear the alarm NOSPACE, with a compaction, a
-        defragmentation of one member after the other, and by disarming the alarms. recover: replace the dead member of
-        this node, whose data cannot be used, with a new one that gets its data from the others. rebuild: if the quorum
-        is lost for good, make a new cluster of this node alone, from its own data or a backup; the other nodes join it
-        by recover.
+        - restart: stop etcd, start it and wait until it has caught up.
+        - stop: stop etcd and keep it down until the next start.
+        - start: start etcd after a stop and wait until it has caught up.
+        - reboot-lock: allow another program to reboot the host. No other member is stopped until the host has rebooted
+          and its member has caught up, or until the next start.
+        - defragment: rewrite the database file without its free pages. etcd keeps running but does not respond.
+        - clear-alarm: clear NOSPACE by compacting, defragmenting each member in turn and disarming the alarms.
+        - recover: replace the failed local member with a new one that replicates its data from the others.
+        - rebuild: after a permanent loss of quorum, create a new single-member cluster from the local data or a backup.
+          The other nodes join with recover.
       type: string
       enum: [restart, stop, start, reboot-lock, defragment, recover, rebuild, clear-alarm]
 
     OperationState:
       description: |
-        running: not ended yet. succeeded: done, and verified. refused: a gate refused before anything was stopped.
-        cancelled: cancelled on request before anything was stopped. failed: ended in any other way; the message says
-        what is left to do.
+        - running: not finished yet.
+        - succeeded: completed and verified.
+        - refused: a gate failed before anything was stopped.
+        - canceled: canceled on request before anything was stopped.
+        - failed: any other outcome. The message describes what remains to be done.
       type: string
-      enum: [running, succeeded, refused, cancelled, failed]
+      enum: [running, succeeded, refused, canceled, failed]
 
     RolloutState:
       description: |
-        planned: a dry run, nothing was written. running: the agents carry it out. paused: somebody paused it, a member
-        failed, or an agent is gone; no further member is stopped until it is resumed. succeeded: every member was done
-        and verified, or needed nothing. failed: ended, with no more failed members than its failure budget allows.
-        aborted: aborted on request.
+        - planned: the result of a dry run. Nothing was written.
+        - running: the agents are executing the rollout.
+        - paused: paused on request, by a member failure or by a missing agent. No further member is stopped.
+        - succeeded: every member was completed and verified, or skipped.
+        - failed: finished with member failures within the failure budget.
+        - aborted: aborted on request.
       type: string
       enum: [planned, running, paused, succeeded, failed, aborted]
 
     RolloutKind:
-      description: |
-        What is done to each member. restart: as the operation restart. defragment: as the operation defragment.
+      description: The operation to run on each member. See OperationKind.
       type: string
       enum: [restart, defragment]
 
     RolloutMemberState:
       description: |
-        pending: its turn has not come. running: its agent is working on it. succeeded: done and verified. failed: the
-        operation failed or was refused. skipped: left out by a rule that the message names.
+        - pending: not started yet.
+        - running: the member's agent is running the operation.
+        - succeeded: completed and verified.
+        - failed: the operation failed or was refused.
+        - skipped: skipped for the reason given in the message.
       type: string
       enum: [pending, running, succeeded, failed, skipped]
 
@@ -905,7 +922,7 @@ components:
       type: object
       required: [verdict, cluster, members, node, checks]
       properties:
-        verdict: { $ref: "#/components/schemas/Verdict", description: The worse of the verdicts on the cluster and on this node. }
+        verdict: { $ref: "#/components/schemas/Verdict", description: The worse of the cluster verdict and the node verdict. }
         cluster: { $ref: "#/components/schemas/ClusterHealth" }
         members:
           type: array
@@ -913,43 +930,44 @@ components:
         node: { $ref: "#/components/schemas/NodeHealth" }
         disruption:
           $ref: "#/components/schemas/DisruptionView"
-          description: "Who is, or may be, down on purpose, as it was read last."
+          description: The disruption record, as last read from etcd.
         rollout:
           $ref: "#/components/schemas/RolloutView"
-          description: "The rollout that is running or paused, as it was read last."
+          description: The running or paused rollout, as last read from etcd.
         checks:
           type: array
           description: |
-            The details: checks in addition to the verdicts, without those that are turned off in the agent's settings.
-            They do not affect gates. If one is critical, the node is degraded.
+            The detailed checks, excluding disabled ones. They do not affect gates. A critical check degrades the node.
           items: { $ref: "#/components/schemas/CheckView" }
 
     CheckState:
       description: |
-        ok: within its threshold. warning: beyond it; somebody should check, but nothing fails yet. critical: so far
-        beyond it that etcd fails, or soon will. unknown: the check was not possible; `found` says why.
+        - ok: within the threshold.
+        - warning: beyond the threshold, but not causing failures yet.
+        - critical: etcd is failing or is about to fail.
+        - unknown: the check could not be performed. The message gives the reason.
       type: string
       enum: [ok, warning, critical, unknown]
 
     CheckView:
-      description: One check of the health details.
+      description: The result of a detailed health check.
       type: object
-      required: [id, state, found, unit, reason]
+      required: [id, state, message, unit, rationale]
       properties:
         id:
           type: string
-          description: Stable, for programs. Others may be added.
+          description: A stable identifier. New checks may be added.
           examples: [disk-free, quota-use, fragmentation, fsync-latency, commit-latency, leader-changes, raft-lag, certificate-expiry, open-files, program-replaced, next-start, backup-age, other-cluster]
         state: { $ref: "#/components/schemas/CheckState" }
-        found: { type: string, description: "What was found, in a sentence." }
-        value: { type: number, format: double, description: "The worst value that was found, in the unit; absent if there is nothing to count." }
-        threshold: { type: number, format: double, description: "Where the warning starts, in the unit; absent if anything found is a warning." }
+        message: { type: string, description: A human-readable result. }
+        value: { type: number, format: double, description: The worst measured value. Absent if the check has no numeric value. }
+        threshold: { type: number, format: double, description: The warning threshold. Absent if any occurrence is a warning. }
         unit: { type: string, examples: [percent, seconds, count] }
-        reason: { type: string, description: "Why the threshold is where it is by default." }
-        remedy: { type: string, description: "What to do next; absent if there is nothing to do." }
+        rationale: { type: string, description: The rationale for the default threshold. }
+        remedy: { type: string, description: "The suggested action, if any." }
 
     ClusterHealth:
-      description: The cluster as this node's agent saw it last.
+      description: The health of the cluster as last observed by this agent.
       type: object
       required: [verdict, reasons]
       properties:
@@ -957,15 +975,15 @@ components:
         verdict: { $ref: "#/components/schemas/Verdict" }
         reasons:
           type: array
-          description: Why the verdict is not healthy, one sentence each.
+          description: The reasons why the cluster is not healthy, one sentence each.
           items: { type: string }
 
     NodeHealth:
-      description: This node and its agent.
+      description: The health of this node and its agent.
       type: object
       required: [memberName, host, verdict, reasons, unit, checkedAt, ageMillis, stale, agentVersion]
       properties:
-        memberId: { type: string, description: "The local member's ID; absent until it has answered once." }
+        memberId: { type: string, description: The local member ID. Absent until the member has responded once. }
         memberName: { type: string }
         host: { type: string }
         verdict: { $ref: "#/components/schemas/Verdict" }
@@ -973,27 +991,28 @@ components:
           type: array
           items: { type: string }
         unit: { $ref: "#/components/schemas/UnitView" }
-        checkedAt: { type: string, format: date-time, description: When the report was made. }
-        ageMillis: { type: integer, format: int64, description: "Age of the report in milliseconds, when the answer was sent." }
-        stale: { type: boolean, description: "Whether the agent's last check is too old, so that the verdicts cannot be trusted." }
+        checkedAt: { type: string, format: date-time, description: The time of the check. }
+        ageMillis: { type: integer, format: int64, description: The age of the report when the response was sent. }
+        stale: { type: boolean, description: Whether the latest check is too old for the verdicts to be trusted. }
         agentVersion: { type: string }
-        foreign: { $ref: "#/components/schemas/ForeignChange" }
+        externalChange: { $ref: "#/components/schemas/ExternalChange" }
 
-    ForeignChangeKind:
+    ExternalChangeKind:
       description: |
-        rebooted: the host was rebooted, and etcd was restarted with it. restarted: etcd was restarted. stopped: etcd
-        was stopped, or exited, and is not running.
+        - rebooted: the host rebooted and etcd started again.
+        - restarted: etcd was restarted.
+        - stopped: etcd was stopped or exited, and is not running.
       type: string
       enum: [rebooted, restarted, stopped]
 
-    ForeignChange:
-      description: The newest change of etcd's unit that this agent did not make.
+    ExternalChange:
+      description: The latest start or stop of the etcd unit that this agent did not cause.
       type: object
-      required: [change, at, message]
+      required: [kind, detectedAt, message]
       properties:
-        change: { $ref: "#/components/schemas/ForeignChangeKind" }
-        at: { type: string, format: date-time, description: When the agent saw it. }
-        message: { type: string, description: One line for an operator. }
+        kind: { $ref: "#/components/schemas/ExternalChangeKind" }
+        detectedAt: { type: string, format: date-time, description: The time at which the agent detected the change. }
+        message: { type: string, description: A one-line description. }
 
     UnitView:
       description: The unit that runs etcd on this node.
@@ -1004,28 +1023,28 @@ components:
         kind: { type: string, examples: [systemd, child-process] }
         activeState: { type: string, description: "systemd's ActiveState: active, activating, inactive, failed, ..." }
         subState: { type: string }
-        invocation: { type: string, description: systemd's invocation ID of this run of etcd. }
-        since: { type: string, format: date-time, description: When it reached its state. }
-        mainPid: { type: integer, format: int64, description: 0 when no process runs. }
+        invocationId: { type: string, description: The systemd invocation ID. }
+        since: { type: string, format: date-time, description: The time of the last state change. }
+        mainPid: { type: integer, format: int64, description: 0 if no process is running. }
         result: { type: string }
 
     MemberHealth:
-      description: One member, asked directly.
+      description: The result of probing a member directly.
       type: object
       required: [id, name, verdict, leader, learner, raftIndex, raftAppliedIndex, dbSize, dbSizeInUse, version]
       properties:
         id: { type: string }
         name: { type: string }
-        endpoint: { type: string, description: "The client URL that was asked, absent when it has none." }
+        endpoint: { type: string, description: The probed client URL. Absent if the member has none. }
         verdict: { $ref: "#/components/schemas/MemberVerdict" }
         leader: { type: boolean }
         learner: { type: boolean }
-        raftIndex: { type: integer, format: int64, description: Newest entry in its log; 0 when it did not answer. }
-        raftAppliedIndex: { type: integer, format: int64, description: Newest entry applied to its data; 0 when it did not answer. }
-        dbSize: { type: integer, format: int64, description: Bytes of its backend file. }
-        dbSizeInUse: { type: integer, format: int64, description: Bytes of it that hold data. }
-        version: { type: string, description: "etcd's version, empty when it did not answer." }
-        error: { type: string, description: "What went wrong, absent when healthy." }
+        raftIndex: { type: integer, format: int64, description: "The index of the latest Raft entry, or 0 if the member did not respond." }
+        raftAppliedIndex: { type: integer, format: int64, description: "The index of the latest applied entry, or 0 if the member did not respond." }
+        dbSize: { type: integer, format: int64, description: The size of the database file in bytes. }
+        dbSizeInUse: { type: integer, format: int64, description: The number of bytes in use in the database file. }
+        version: { type: string, description: "The etcd version, or empty if the member did not respond." }
+        error: { type: string, description: The error. Absent if the member is healthy. }
 
     MembersView:
       type: object
@@ -1035,7 +1054,7 @@ components:
         members:
           type: array
           items: { $ref: "#/components/schemas/MemberHealth" }
-        stale: { type: boolean, description: "Whether the list is cached from earlier, because no member returned a newer one." }
+        stale: { type: boolean, description: Whether the list is a cached copy because no member returned a current one. }
         ageMillis: { type: integer, format: int64 }
 
     NodeView:
@@ -1044,104 +1063,106 @@ components:
       properties:
         node: { $ref: "#/components/schemas/NodeHealth" }
         cluster: { $ref: "#/components/schemas/ClusterHealth" }
-        operation: { $ref: "#/components/schemas/OperationView", description: The operation that is running on this node. }
-        disruption: { $ref: "#/components/schemas/DisruptionView", description: "Who is down on purpose, anywhere in the cluster, as it was read last." }
-        rollout: { $ref: "#/components/schemas/RolloutView", description: The rollout that is running or paused. }
-        coordination: { type: string, description: "What is left of an earlier operation on this node, or why the rollout could not be read." }
+        operation: { $ref: "#/components/schemas/OperationView", description: The operation running on this node. }
+        disruption: { $ref: "#/components/schemas/DisruptionView", description: "The disruption record, as last read from etcd." }
+        rollout: { $ref: "#/components/schemas/RolloutView", description: The running or paused rollout. }
+        coordinationWarning: { type: string, description: "Pending work from a previous operation on this node, or an error reading the rollout." }
 
     GatesReport:
       type: object
-      required: [memberId, memberName, open, stop]
+      required: [memberId, memberName, passed, gates]
       properties:
         memberId: { type: string }
         memberName: { type: string }
-        open: { type: boolean, description: Whether all gates pass. }
-        stop:
+        passed: { type: boolean, description: Whether all gates passed. }
+        gates:
           type: array
           items: { $ref: "#/components/schemas/GateView" }
 
     GateView:
-      description: One precondition and what was found.
+      description: The result of evaluating a precondition.
       type: object
       required: [name, hard, passed, evidence, overridden]
       properties:
         name: { type: string }
-        hard: { type: boolean, description: Whether it cannot be overridden. }
+        hard: { type: boolean, description: Whether the gate cannot be overridden. }
         passed: { type: boolean }
-        evidence: { type: string, description: What was seen. }
+        evidence: { type: string, description: The observation that the result is based on. }
         remedy: { type: string, description: "What would clear it, absent when it passed." }
-        overridden: { type: boolean, description: "Whether it did not pass, but was overridden." }
-        retryWith: { $ref: "#/components/schemas/RetryOption", description: "Absent if no option gets past it, or if that is not advisable." }
+        overridden: { type: boolean, description: Whether the gate failed but was overridden. }
+        retryWith: { $ref: "#/components/schemas/RetryOption", description: "Absent if no option bypasses the gate, or if bypassing it is not advisable." }
 
     RetryOption:
-      description: An option of etcd-agentctl that gets the same command past a gate.
+      description: An etcd-agentctl option that lets the same command pass a gate.
       type: object
       required: [option]
       properties:
-        option: { type: string, description: "Such as --override." }
+        option: { type: string, description: "For example, --override." }
         value: { type: string, description: Absent for a flag. }
 
     DiagnosisReport:
       type: object
-      required: [memberId, memberName, host, well, standing, findings, ruledOut, lastLines, unseen, checkedAt]
+      required: [memberId, memberName, host, healthy, summary, findings, ruledOut, logTail, skippedChecks, checkedAt]
       properties:
-        memberId: { type: string, description: "Empty until the member has answered once." }
+        memberId: { type: string, description: Empty until the member has responded once. }
         memberName: { type: string }
         host: { type: string }
-        well: { type: boolean, description: "Whether the member is healthy; if not, and there are no findings, the cause is not known." }
-        standing: { type: string, description: The state of unit and member. }
+        healthy: { type: boolean, description: "Whether the member is healthy. If it is not and there are no findings, the cause is unknown." }
+        summary: { type: string, description: The state of the unit and the member. }
         findings:
           type: array
-          description: "What is wrong, the cause first."
+          description: The problems found, root cause first.
           items: { $ref: "#/components/schemas/FindingView" }
         ruledOut:
           type: array
-          description: "Failures that etcd's log mentions, but that do not apply, or no longer."
+          description: Failures that appear in etcd's log but do not currently apply.
           items: { $ref: "#/components/schemas/RuledOutView" }
-        lastLines:
+        logTail:
           type: array
-          description: "The newest lines of etcd's log, the oldest first."
+          description: The last lines of etcd's log, oldest first.
           items: { type: string }
-        unseen:
+        skippedChecks:
           type: array
-          description: "What could not be checked, each with the reason."
+          description: The checks that could not be performed, each with its reason.
           items: { type: string }
         checkedAt: { type: string, format: date-time }
 
     FindingView:
-      description: "Something that is wrong with the member, its cluster or its host."
+      description: A problem with the member, the cluster or the host.
       type: object
-      required: [id, diagnosis, reasons, next, avoid, recovery]
+      required: [id, diagnosis, reasons, nextSteps, avoid, recovery]
       properties:
-        id: { type: string, description: "Names the failure, the same in every version of the agent: rolled-back, wiped, removed …" }
-        diagnosis: { type: string, description: What is wrong. }
-        evidence: { type: string, description: "The line of etcd's log that shows it, shortened; absent if it was found elsewhere." }
+        id: { type: string, description: "A failure identifier that is stable across versions, such as rolled-back, wiped or removed." }
+        diagnosis: { type: string, description: A description of the problem. }
+        evidence: { type: string, description: "The matching line from etcd's log, truncated. Absent if the finding is not based on the log." }
         reasons:
           type: array
-          description: Why that is believed.
+          description: The observations that support the diagnosis.
           items: { type: string }
-        next:
+        nextSteps:
           type: array
-          description: What to do next.
+          description: The suggested actions.
           items: { type: string }
-        avoid: { type: string, description: What not to do. }
+        avoid: { type: string, description: Actions to avoid. }
         recovery: { $ref: "#/components/schemas/RecoveryAdvice" }
 
     RecoveryAdvice:
-      description: >-
-        Whether replacing the member helps. `mends`: it fixes this. `does-not-help`: it does not, because the cause is
-        elsewhere. `human`: an operator has to decide.
+      description: |
+        Whether to replace the member.
+        - recommended: replacing the member fixes the problem.
+        - not-recommended: the cause is elsewhere.
+        - operator-decision: the agent has too little information to decide.
       type: string
-      enum: [mends, does-not-help, human]
+      enum: [recommended, not-recommended, operator-decision]
 
     RuledOutView:
-      description: "A failure that etcd's log mentions, but that does not apply, or no longer."
+      description: A failure that appears in etcd's log but does not currently apply.
       type: object
       required: [id, line, reason]
       properties:
         id: { type: string }
-        line: { type: string, description: "The line of etcd's log, shortened." }
-        reason: { type: string, description: Why it does not apply. }
+        line: { type: string, description: "The matching line from etcd's log, truncated." }
+        reason: { type: string, description: The reason why the failure does not apply. }
 
     LockView:
       type: object
@@ -1150,29 +1171,29 @@ components:
         holder: { $ref: "#/components/schemas/HolderView", description: Absent when the lock is free. }
         queue:
           type: array
-          description: "Those who are waiting, in order."
+          description: The waiters, in queue order.
           items: { $ref: "#/components/schemas/HolderView" }
         disruption: { $ref: "#/components/schemas/DisruptionView" }
 
     HolderView:
-      description: Who holds the restart lock, or waits for it.
+      description: A holder of the restart lock or a waiter.
       type: object
       required: [key, createRevision, description]
       properties:
-        key: { type: string, description: Its key in etcd. }
-        lease: { type: string, description: "The lease of the key; absent if it has none." }
-        createRevision: { type: integer, format: int64, description: "Its place in the queue: smaller is earlier." }
-        memberId: { type: string, description: Absent when the key was not made by an agent. }
+        key: { type: string, description: The lock key in etcd. }
+        lease: { type: string, description: "The lease of the key, if any." }
+        createRevision: { type: integer, format: int64, description: "Determines the queue order, lowest first." }
+        memberId: { type: string, description: Absent if the key was not created by an agent. }
         memberName: { type: string }
         host: { type: string }
         operation: { type: string }
         reason: { type: string }
         requestedBy: { type: string }
         since: { type: string, format: date-time }
-        description: { type: string, description: "One line; for a key that is not an agent's, its value as it is." }
+        description: { type: string, description: "A one-line description, or the raw value if the key was not created by an agent." }
 
     DisruptionView:
-      description: The record of the one member that is down on purpose.
+      description: The disruption record, which identifies the one member that may be down for maintenance.
       type: object
       required: [operation, kind, memberId, memberName, host, phase, reason, requestedBy, since, token]
       properties:
@@ -1196,7 +1217,7 @@ components:
           items: { $ref: "#/components/schemas/AgentView" }
 
     AgentView:
-      description: One agent that is alive, as it registered itself in etcd.
+      description: A live agent, as registered in etcd.
       type: object
       required: [memberId, memberName, host, agentVersion, since]
       properties:
@@ -1212,51 +1233,51 @@ components:
       additionalProperties: false
       properties:
         kind: { $ref: "#/components/schemas/OperationKind" }
-        reason: { type: string, maxLength: 500, description: "Why, in one line; shown to everybody who checks meanwhile." }
-        between:
+        reason: { type: string, maxLength: 500, description: A one-line reason that is shown to other operators. }
+        hook:
           type: string
           pattern: "^[a-z0-9][a-z0-9._-]*$"
           description: |
-            Name of a step to run while etcd is down. The step reboot reboots the host, if root has allowed that there;
-            the operation succeeds when the host and its member are back. With reboot-if-required, nothing is done on a
-            host that needs no reboot.
-        settleSeconds: { type: number, format: double, minimum: 0, maximum: 3600, description: "How long the start gates must hold; 2 when absent." }
+            The name of a hook to run while etcd is down. The hook reboot reboots the host if root has allowed it, and
+            the operation succeeds once the host and the member are back. With reboot-if-required, nothing is done on a
+            host that does not need a reboot.
+        settleSeconds: { type: number, format: double, minimum: 0, maximum: 3600, description: How long the start gates must pass continuously. Defaults to 2. }
         dryRun: { type: boolean, default: false, description: Only check the gates. }
-        allowOutage: { type: boolean, default: false, description: Accept that a cluster of one or two members is down meanwhile. }
+        allowOutage: { type: boolean, default: false, description: Accept an outage of a one- or two-member cluster. }
         overrides:
           type: array
-          description: Names of soft gates to override; a reason is required.
+          description: The soft gates to override. Requires a reason.
           items: { type: string, examples: [no-alarm, no-learner-joining, caught-up, settled] }
-        keepRevisions: { type: integer, format: int64, minimum: 0, description: "For clear-alarm: how many revisions before the newest to keep; 0 when absent." }
-        cluster: { type: string, maxLength: 500, description: "For rebuild, which is refused without it: the name of the cluster, as the gate confirmed of a dry run gives it. That is ETCD_INITIAL_CLUSTER_TOKEN, or the cluster ID if the token is the default." }
-        backup: { type: string, maxLength: 500, description: "For rebuild: name or path of the backup to use on this node; absent for the member's own data." }
+        keepRevisions: { type: integer, format: int64, minimum: 0, description: "For clear-alarm, the number of past revisions to keep. Defaults to 0." }
+        cluster: { type: string, maxLength: 500, description: "Required for rebuild. The cluster name as reported by the gate 'confirmed' in a dry run: ETCD_INITIAL_CLUSTER_TOKEN, or the cluster ID if the token is the default." }
+        backup: { type: string, maxLength: 500, description: "For rebuild, the name or path of a backup on this node. Defaults to the member's data." }
 
     BackupRequest:
       type: object
       additionalProperties: false
       properties:
-        verify: { type: boolean, default: false, description: "Verify the backups that are there, instead of making one." }
+        verify: { type: boolean, default: false, description: Verify the existing backups instead of creating one. }
 
     BackupsView:
       type: object
       required: [directory, backups]
       properties:
-        directory: { type: string, description: Where the backups of this node are. }
-        intervalSeconds: { type: integer, format: int64, description: "How often the cluster makes one; absent if it does so only when asked." }
-        newest:
-          $ref: "#/components/schemas/NewestBackup"
-          description: Absent while none is known.
+        directory: { type: string, description: The backup directory on this node. }
+        intervalSeconds: { type: integer, format: int64, description: The backup interval. Absent if no backups are scheduled. }
+        latest:
+          $ref: "#/components/schemas/LatestBackup"
+          description: Absent if no backup is recorded.
         backups:
           type: array
-          description: Newest first.
+          description: Latest first.
           items: { $ref: "#/components/schemas/BackupView" }
         task:
           $ref: "#/components/schemas/BackupTask"
-          description: "What was requested last, since the agent started."
-        trouble: { type: string, description: "What keeps this node from making backups, or from copying them to another place; absent if nothing does." }
+          description: The most recently requested task since the agent started.
+        error: { type: string, description: "The error that prevents this node from creating or exporting backups, if any." }
 
-    NewestBackup:
-      description: "The newest good backup of the cluster, which may be on another host."
+    LatestBackup:
+      description: The latest valid backup of the cluster, which may be on another host.
       type: object
       required: [memberId, memberName, host, file, ageSeconds]
       properties:
@@ -1264,18 +1285,18 @@ components:
         memberName: { type: string }
         host: { type: string }
         file: { type: string }
-        ageSeconds: { type: integer, format: int64, description: Time since it was begun. }
+        ageSeconds: { type: integer, format: int64, description: The time since the backup started. }
 
     BackupView:
       description: A backup on this node.
       type: object
-      required: [file, begunAt, revision, bytes, damaged]
+      required: [file, startedAt, revision, bytes, corrupt]
       properties:
         file: { type: string }
-        begunAt: { type: string, format: date-time }
-        revision: { type: integer, format: int64, description: The newest revision in it. }
+        startedAt: { type: string, format: date-time }
+        revision: { type: integer, format: int64, description: The latest revision in the backup. }
         bytes: { type: integer, format: int64 }
-        damaged: { type: boolean, description: "Whether it was found to be damaged after it had been made." }
+        corrupt: { type: boolean, description: Whether a later verification found the backup to be corrupt. }
 
     BackupTask:
       type: object
@@ -1284,7 +1305,7 @@ components:
         id: { type: string }
         state:
           $ref: "#/components/schemas/OperationState"
-          description: "running, succeeded or failed."
+          description: One of running, succeeded or failed.
         message: { type: string }
 
     AlarmsView:
@@ -1296,23 +1317,23 @@ components:
           items: { $ref: "#/components/schemas/AlarmView" }
 
     AlarmView:
-      description: One active alarm in the cluster.
+      description: An active cluster alarm.
       type: object
-      required: [memberId, memberName, alarm, meaning, next]
+      required: [memberId, memberName, alarm, description, remedy]
       properties:
-        memberId: { type: string, description: "The member that etcd names for the alarm." }
-        memberName: { type: string, description: "Empty when no member has that id." }
-        alarm: { type: string, description: "NOSPACE, CORRUPT, or the number of one that the agent does not know." }
-        meaning: { type: string }
-        next: { type: string, description: What to do next. }
+        memberId: { type: string, description: The member for which etcd raised the alarm. }
+        memberName: { type: string, description: Empty if no member has this ID. }
+        alarm: { type: string, description: "NOSPACE, CORRUPT, or the numeric value of an unrecognized alarm." }
+        description: { type: string }
+        remedy: { type: string, description: The suggested action. }
 
     AcceptRollbackRequest:
       type: object
       required: [reason]
       additionalProperties: false
       properties:
-        reason: { type: string, maxLength: 500, description: "Why, in one line, for the audit." }
-        force: { type: boolean, default: false, description: "Confirm that unreachable members of the previous cluster are down, and that data which cannot be compared is the same." }
+        reason: { type: string, maxLength: 500, description: A one-line reason for the audit log. }
+        force: { type: boolean, default: false, description: "Confirm that unreachable members of the previous cluster are down, and that members whose hashes cannot be compared have the same data." }
 
     AcceptedRollback:
       type: object
@@ -1331,12 +1352,12 @@ components:
       required: [operation, reason]
       additionalProperties: false
       properties:
-        operation: { type: string, description: The operation that the disruption record names. }
-        reason: { type: string, maxLength: 500, description: "Why, in one line, for the audit." }
-        force: { type: boolean, default: false, description: Confirm that nothing is running on the recorded member's node any more. }
+        operation: { type: string, description: The ID of the operation in the disruption record. }
+        reason: { type: string, maxLength: 500, description: A one-line reason for the audit log. }
+        force: { type: boolean, default: false, description: Confirm that no operation is still running on the recorded member's node. }
 
     OperationView:
-      description: One operation on this node.
+      description: An operation on this node.
       type: object
       required: [id, kind, memberId, memberName, state, phase, message, requestedBy, reason, startedAt, gates]
       properties:
@@ -1345,16 +1366,17 @@ components:
         memberId: { type: string }
         memberName: { type: string }
         state: { $ref: "#/components/schemas/OperationState" }
-        phase: { $ref: "#/components/schemas/Phase", description: "Where it is, or where it ended." }
+        phase: { $ref: "#/components/schemas/Phase", description: The current or final phase. }
         message: { type: string, description: One line for an operator. }
-        requestedBy: { type: string, description: "Who asked, as the agent saw them." }
+        requestedBy: { type: string, description: "The caller, as identified by the agent." }
         reason: { type: string }
         startedAt: { type: string, format: date-time }
         endedAt: { type: string, format: date-time }
-        space: { $ref: "#/components/schemas/BackendSpace", description: "For a defragmentation that succeeded." }
+        dbSize: { $ref: "#/components/schemas/DbSizeChange", description: Set after a successful defragmentation. }
         gates:
           type: array
-          description: "The gates that refused, are waited for, or were overridden; all gates for a dry run."
+          description: |
+            The gates that refused the operation, are being waited for, or were overridden. A dry run lists all gates.
           items: { $ref: "#/components/schemas/GateView" }
 
     OperationsView:
@@ -1370,7 +1392,7 @@ components:
       type: object
       required: [sequence, time, elapsedMillis, operation]
       properties:
-        sequence: { type: integer, format: int64, description: Counts from 1 within the operation. }
+        sequence: { type: integer, format: int64, description: Starts at 1 for each operation. }
         time: { type: string, format: date-time }
         elapsedMillis: { type: integer, format: int64, description: Milliseconds since the operation started. }
         operation: { $ref: "#/components/schemas/OperationView" }
@@ -1379,47 +1401,47 @@ components:
       type: object
       additionalProperties: false
       properties:
-        kind: { $ref: "#/components/schemas/RolloutKind", description: "What is done to each member; a restart when absent." }
-        reason: { type: string, maxLength: 500, description: "Why, in one line; shown to everybody who checks meanwhile." }
-        between:
+        kind: { $ref: "#/components/schemas/RolloutKind", description: The operation to run on each member. Defaults to restart. }
+        reason: { type: string, maxLength: 500, description: A one-line reason that is shown to other operators. }
+        hook:
           type: string
           pattern: "^[a-z0-9][a-z0-9._-]*$"
           description: |
-            Name of a step to run on each node while its etcd is down; for restarts only. As for an operation, reboot and
+            The name of a hook to run on each node while its etcd is down. Valid only for restarts. The hooks reboot and
             reboot-if-required reboot the host.
-        settleSeconds: { type: number, format: double, minimum: 0, maximum: 3600, description: "How long the start gates must hold on each; 2 when absent." }
+        settleSeconds: { type: number, format: double, minimum: 0, maximum: 3600, description: How long the start gates must pass continuously on each member. Defaults to 2. }
         members:
           type: array
-          description: Names or hexadecimal IDs of the members; all voters when absent.
+          description: The member names or hexadecimal IDs. Defaults to all voters.
           items: { type: string }
         ifVersionOlderThan:
           type: string
           pattern: "^v?[0-9]+([.][0-9]+){0,2}$"
-          description: "Skip members that report this version of etcd or a newer one; for example 3.5.0."
-        failureBudget: { type: integer, format: int32, minimum: 0, maximum: 100, default: 0, description: "How many members may fail without a pause." }
-        dryRun: { type: boolean, default: false, description: "Plan it and check every gate; nothing is written." }
+          description: Skip members that run this etcd version or a later one, such as 3.5.0.
+        failureBudget: { type: integer, format: int32, minimum: 0, maximum: 100, default: 0, description: The number of members that may fail without pausing the rollout. }
+        dryRun: { type: boolean, default: false, description: Only plan the rollout and check the gates. }
         window:
           type: string
           description: |
-            No member is stopped outside of this time, for example Sat 02:00-05:00 or Mon..Fri 22:00-02:00 Europe/Berlin:
-            weekdays and time zone as in systemd.time(7), every day and the time zone of the node's host when absent. A
-            member that was stopped before the end is finished.
+            The maintenance window, such as Sat 02:00-05:00 or Mon..Fri 22:00-02:00 Europe/Berlin. Weekdays and time
+            zones follow systemd.time(7) and default to every day and the host's time zone. No member is stopped outside
+            the window, but a restart in progress is completed.
 
     RolloutChangeRequest:
       description: "Pauses, resumes or aborts the current rollout."
       type: object
       additionalProperties: false
       properties:
-        rollout: { type: string, description: "The ID of the rollout; refused if another one is current." }
-        reason: { type: string, maxLength: 500, description: "Why, in one line; shown to everybody who checks later." }
-        pausedSince: { type: string, description: "The `since` of the pause that is meant; refused if the rollout was paused again." }
+        rollout: { type: string, description: The expected rollout ID. The request is refused if another rollout is current. }
+        reason: { type: string, maxLength: 500, description: A one-line reason that is shown to other operators. }
+        pausedSince: { type: string, description: The `since` value of the expected pause. The request is refused if the rollout has been paused again. }
 
     RolloutPause:
-      description: "Who paused a rollout, why and when."
+      description: The details of a pause.
       type: object
-      required: [by, reason, since]
+      required: [pausedBy, reason, since]
       properties:
-        by: { type: string, description: "Who asked, or the agent that met a failure." }
+        pausedBy: { type: string, description: "The caller, or the agent that detected a failure." }
         reason: { type: string }
         since: { type: string, format: date-time }
 
@@ -1429,7 +1451,7 @@ components:
       properties:
         rollouts:
           type: array
-          description: "The last ten, newest first."
+          description: The last 10 rollouts, latest first.
           items: { $ref: "#/components/schemas/RolloutView" }
 
     RolloutView:
@@ -1444,28 +1466,28 @@ components:
         requestedBy: { type: string }
         createdAt: { type: string, format: date-time }
         endedAt: { type: string, format: date-time }
-        between: { type: string, description: The step that is run on each node while its etcd is down. }
-        settleMillis: { type: integer, format: int64, description: How long the start gates must hold for each member. }
-        failureBudget: { type: integer, format: int32, description: How many members may fail without a pause. }
-        ifVersionOlderThan: { type: string, description: Members of this version of etcd or a newer one are skipped. }
-        window: { type: string, description: Its maintenance window. }
-        pause: { $ref: "#/components/schemas/RolloutPause", description: "While it is paused." }
+        hook: { type: string, description: The hook that runs on each node while its etcd is down. }
+        settleMillis: { type: integer, format: int64, description: How long the start gates must pass continuously on each member. }
+        failureBudget: { type: integer, format: int32, description: The number of members that may fail without pausing the rollout. }
+        ifVersionOlderThan: { type: string, description: Members that run this etcd version or a later one are skipped. }
+        window: { type: string, description: The maintenance window. }
+        pause: { $ref: "#/components/schemas/RolloutPause", description: Set while the rollout is paused. }
         notes:
           type: array
-          description: "The maintenance window, and changes since the start: members that joined, or were removed."
+          description: Notes on the maintenance window and on membership changes since the start.
           items: { type: string }
         gates:
           type: array
-          description: "For a plan: every gate, as it is now."
+          description: For a dry run, the current result of every gate.
           items: { $ref: "#/components/schemas/GateView" }
         members:
           type: array
-          description: "In the order in which they are planned now."
+          description: The members in their currently planned order.
           items: { $ref: "#/components/schemas/RolloutMemberView" }
-        revision: { type: integer, format: int64, description: "The etcd revision of the rollout's newest change, which numbers its states; 0 for a plan." }
+        revision: { type: integer, format: int64, description: "The etcd revision of the latest change, which orders the states. 0 for a dry run." }
 
-    BackendSpace:
-      description: "The size of a member's backend file, in bytes, before and after it was defragmented."
+    DbSizeChange:
+      description: The size of a member's database file in bytes before and after defragmentation.
       type: object
       required: [bytesBefore, bytesAfter]
       properties:
@@ -1473,7 +1495,7 @@ components:
         bytesAfter: { type: integer, format: int64 }
 
     RolloutMemberView:
-      description: One member in a rollout.
+      description: The progress of one member in a rollout.
       type: object
       required: [id, name, state, message, gates, log]
       properties:
@@ -1481,72 +1503,72 @@ components:
         name: { type: string }
         state: { $ref: "#/components/schemas/RolloutMemberState" }
         phase: { $ref: "#/components/schemas/Phase" }
-        message: { type: string, description: "What is happening, how it ended, or, in a plan, why it has this position." }
+        message: { type: string, description: "The current activity, the result or, in a dry run, the reason for the member's position." }
         startedAt: { type: string, format: date-time }
         endedAt: { type: string, format: date-time }
         gates:
           type: array
-          description: "Those that it is waiting for, or that refused it."
+          description: The gates that are being waited for or that refused the operation.
           items: { $ref: "#/components/schemas/GateView" }
         log:
           type: array
-          description: "For a member that failed: the newest lines of etcd's log, oldest first."
+          description: For a failed member, the last lines of etcd's log, oldest first.
           items: { type: string }
-        space: { $ref: "#/components/schemas/BackendSpace", description: For a member that was defragmented. }
+        dbSize: { $ref: "#/components/schemas/DbSizeChange", description: Set after a successful defragmentation. }
 
     InspectLine:
-      description: One line of an answer about the data in etcd, with exactly one of these fields.
+      description: One line of a data stream. Exactly one field is set.
       type: object
       properties:
-        head: { $ref: "#/components/schemas/InspectHead" }
+        header: { $ref: "#/components/schemas/InspectHeader" }
         key: { $ref: "#/components/schemas/KeyView" }
         table: { $ref: "#/components/schemas/TableView" }
         lease: { $ref: "#/components/schemas/LeaseView" }
         event: { $ref: "#/components/schemas/EventView" }
-        end: { $ref: "#/components/schemas/InspectEnd" }
+        trailer: { $ref: "#/components/schemas/InspectTrailer" }
         problem: { $ref: "#/components/schemas/Problem" }
 
-    InspectHead:
-      description: The source of an answer.
+    InspectHeader:
+      description: The first line of a data stream.
       type: object
       required: [clusterId, memberId, revision, stale]
       properties:
         clusterId: { type: string }
-        memberId: { type: string, description: Who answered. }
-        revision: { type: integer, format: int64, description: "The revision at which everything was read; for a watch, the revision after which changes are sent; 0 for leases." }
-        stale: { type: boolean, description: "Whether the data is what this member has applied, which may be old." }
+        memberId: { type: string, description: The member that served the read. }
+        revision: { type: integer, format: int64, description: "The revision of the read. For a watch, changes after this revision are sent. 0 for leases." }
+        stale: { type: boolean, description: "Whether the read was serializable, so that the data may be stale." }
 
-    InspectEnd:
-      description: The end of a complete answer.
+    InspectTrailer:
+      description: The last line of a complete data stream.
       type: object
       required: [count]
       properties:
-        count: { type: integer, format: int64, description: "How many keys, tables, leases or events there were." }
+        count: { type: integer, format: int64, description: "The number of keys, tables, leases or events sent." }
 
     KeyView:
-      description: A key at one revision.
+      description: A key at a specific revision.
       type: object
       required: [name, createRevision, modRevision, version]
       properties:
         name: { type: string, contentEncoding: base64 }
         createRevision: { type: integer, format: int64 }
         modRevision: { type: integer, format: int64 }
-        version: { type: integer, format: int64, description: Number of writes since it was created. }
-        lease: { type: string, description: Absent for none. }
-        size: { type: integer, format: int64, description: "Size of the value; absent if it was not requested, or the value is longer than the agent accepts." }
-        value: { type: string, contentEncoding: base64, description: "Its first bytes, as many as were requested." }
+        version: { type: integer, format: int64, description: The number of writes since the key was created. }
+        lease: { type: string, description: Absent if the key has no lease. }
+        size: { type: integer, format: int64, description: The value size in bytes. Absent if it was not requested or the value exceeds the agent's limit. }
+        value: { type: string, contentEncoding: base64, description: "The value, truncated to the requested length." }
 
     TableView:
-      description: The keys under one prefix.
+      description: Statistics for the keys under a prefix.
       type: object
-      required: [prefix, depth, keys, bytes, newestRevision]
+      required: [prefix, depth, keys, bytes, maxModRevision]
       properties:
         prefix: { type: string, contentEncoding: base64 }
         depth: { type: integer, format: int32, description: 0 for the requested prefix. }
         keys: { type: integer, format: int64 }
-        bytes: { type: integer, format: int64, description: Size of keys and values together. }
-        newestRevision: { type: integer, format: int64, description: "0 if it is not known, for combined tables." }
-        folded: { type: integer, format: int64, description: "For combined smaller tables within the prefix: their number." }
+        bytes: { type: integer, format: int64, description: The total size of the keys and values. }
+        maxModRevision: { type: integer, format: int64, description: The highest modRevision. May be 0 for merged tables. }
+        mergedTables: { type: integer, format: int64, description: The number of small tables merged into this entry. Absent for a single table. }
 
     LeaseView:
       description: A lease.
@@ -1557,15 +1579,15 @@ components:
         grantedSeconds: { type: integer, format: int64 }
         remainingSeconds: { type: integer, format: int64 }
         keys: { type: array, items: { type: string } }
-        trouble: { type: string, description: Why something is absent. }
+        error: { type: string, description: The reason why fields are missing. }
 
     EventKind:
-      description: How a key has changed.
+      description: The type of change.
       type: string
       enum: [put, delete]
 
     EventView:
-      description: A change of a key.
+      description: A change to a key.
       type: object
       required: [kind, key]
       properties:
@@ -1573,14 +1595,14 @@ components:
         key: { $ref: "#/components/schemas/KeyView" }
 
     UsersView:
-      description: The users that etcd knows.
+      description: The etcd users.
       type: object
       required: [users]
       properties:
         users: { type: array, items: { $ref: "#/components/schemas/UserView" } }
 
     UserView:
-      description: A user of etcd.
+      description: An etcd user.
       type: object
       required: [name, roles]
       properties:
@@ -1588,14 +1610,14 @@ components:
         roles: { type: array, items: { type: string } }
 
     RolesView:
-      description: The roles that etcd knows.
+      description: The etcd roles.
       type: object
       required: [roles]
       properties:
         roles: { type: array, items: { $ref: "#/components/schemas/RoleView" } }
 
     RoleView:
-      description: A role of etcd.
+      description: An etcd role.
       type: object
       required: [name, permissions]
       properties:
@@ -1603,16 +1625,16 @@ components:
         permissions: { type: array, items: { $ref: "#/components/schemas/PermissionView" } }
 
     PermissionView:
-      description: What a role permits.
+      description: A permission on a key range.
       type: object
-      required: [access, from, end]
+      required: [access, key, rangeEnd]
       properties:
-        access: { type: string, description: "read, write or readwrite." }
-        from: { type: string, contentEncoding: base64 }
-        end: { type: string, contentEncoding: base64, description: "What comes after the last key: empty for the one key, a zero byte for no end." }
+        access: { type: string, description: "One of read, write or readwrite." }
+        key: { type: string, contentEncoding: base64 }
+        rangeEnd: { type: string, contentEncoding: base64, description: "The exclusive end of the range. Empty for a single key, or a zero byte for an unbounded range." }
 
     SavedSnapshot:
-      description: What etcd-agentctl prints about a snapshot that it saved.
+      description: The JSON output of etcd-agentctl after saving a snapshot.
       type: object
       required: [file, bytes, sha256]
       properties:

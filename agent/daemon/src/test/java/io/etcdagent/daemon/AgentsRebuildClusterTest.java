@@ -140,7 +140,7 @@ final class AgentsRebuildClusterTest {
         points.arm("move-aside.after");
         ordered(first, overriding(rebuild(clusterName()), "members-lost", "wal-applied"));
         points.awaitReached();
-        for (String next : List.of("start.before", "etcd-start.after", "clear.before")) {
+        for (String next : List.of("start.before", "etcd-start.after", "cleanup.before")) {
             first.kill();
             points.arm(next);
             first.start(AgentWithFaultPoints.PROGRAM);

@@ -211,7 +211,7 @@ final class AgentsRecoverMembersTest {
         List<String> members = members();
         Set<String> data = FileTree.of(broken.dataDirectory()).names();
         int kept = kept().size();
-        for (String point : List.of("snapshot.after", "mark.after", "remove.before")) {
+        for (String point : List.of("snapshot.after", "record.after", "remove.before")) {
             recoverAndKillAt(point);
             broken.start(HELD);
             broken.awaitAnswer();
@@ -274,7 +274,7 @@ final class AgentsRecoverMembersTest {
                 "promote.after",
                 "verify.after",
                 "compare.after",
-                "clear.after")) {
+                "cleanup.after")) {
             points.arm(point);
             broken.start(HELD);
             points.awaitReached();

@@ -73,7 +73,7 @@ final class AgentsSteerRolloutsTest {
     @Test
     void aPauseBeforeTheStopStopsNothingThoughAllAgentsAreRestartedUntilAnotherNodeResumes() throws Exception {
         FaultPoints points = FaultPoints.of(first);
-        points.arm("hand-over.after");
+        points.arm("move-leader.after");
         FollowedRollout rollout = FollowedRollout.restart(agents, second, first);
         points.awaitReached();
         try (LoggedLines log = LoggedLines.of("io.etcdagent.daemon.rollout.RolloutWorker")) {

@@ -117,7 +117,7 @@ class DataTest {
                 usual.replace("\"version\":3", "\"more\":1,\"version\":3"),
                 usual.replace("L2E=", "\\u004c2E="),
                 usual.replace("{\"key\":", "{ \"key\":"),
-                "{\"end\":{\"count\":1}}",
+                "{\"trailer\":{\"count\":1}}",
                 "{}",
                 "")) {
             assertEquals(Optional.empty(), KeyLine.read(line.getBytes(UTF_8)), line);

@@ -99,9 +99,9 @@ class MessagesTest {
         assertEquals(new LockView(null, List.of(), null), read("{\"queue\":[]} \r\n", LockView.class));
         assertMalformed("{\"kind\":\"explode\"}", OperationRequest.class, "explode");
         assertMalformed("{\"kind\":null}", OperationRequest.class, "the field \"kind\" is missing");
-        String gates = "{\"memberId\":\"1\",\"memberName\":\"a\",\"open\":true,\"stop\":[%s]}";
-        assertMalformed(gates.formatted("null"), GatesReport.class, "the field \"stop[0]\" is missing");
-        assertMalformed(gates.formatted("{\"name\":\"n\"}"), GatesReport.class, "\"stop[0].evidence\" is missing");
+        String gates = "{\"memberId\":\"1\",\"memberName\":\"a\",\"passed\":true,\"gates\":[%s]}";
+        assertMalformed(gates.formatted("null"), GatesReport.class, "the field \"gates[0]\" is missing");
+        assertMalformed(gates.formatted("{\"name\":\"n\"}"), GatesReport.class, "\"gates[0].evidence\" is missing");
         assertMalformed("{\"x\":" + "[".repeat(1_000_000), GateView.class, "too many levels");
     }
 

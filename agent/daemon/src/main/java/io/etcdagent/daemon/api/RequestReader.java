@@ -72,7 +72,7 @@ final class RequestReader {
         checkSettle(rollout.settleSeconds());
         require(
                 rollout.between() == null || rollout.kind() != RolloutKind.DEFRAGMENT,
-                "\"between\" is for restarts: a defragmentation stops nothing.");
+                "\"hook\" is for restarts: a defragmentation stops nothing.");
         require(
                 rollout.failureBudget() >= 0 && rollout.failureBudget() <= LARGEST_BUDGET,
                 "\"failureBudget\" must be between 0 and " + LARGEST_BUDGET + '.');
@@ -153,7 +153,7 @@ final class RequestReader {
     private static void checkBetween(@Nullable String between) throws ApiException {
         require(
                 between == null || STEP.matcher(between).matches(),
-                "\"between\" must name a file in /etc/etcd-agent/between.d: lower-case letters, digits, dot, underscore"
+                "\"hook\" must name a file in /etc/etcd-agent/between.d: lower-case letters, digits, dot, underscore"
                         + " and hyphen, the first a letter or a digit.");
     }
 

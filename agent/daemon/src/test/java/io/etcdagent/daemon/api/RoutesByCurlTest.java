@@ -194,7 +194,7 @@ class RoutesByCurlTest {
         assertTrue(post("{\"kind\":\"restart\",\"dryrun\":true}").contains("dryrun"));
         assertTrue(post("{\"kind\":\"restart\"} {}").contains("after the end"));
         assertTrue(post("{\"kind\":\"restart\",\"x\":" + "[".repeat(60_000)).contains("Unknown property x"));
-        assertTrue(post("{\"kind\":\"restart\",\"between\":\"../sh\"}").contains("between.d"));
+        assertTrue(post("{\"kind\":\"restart\",\"hook\":\"../sh\"}").contains("between.d"));
         assertTrue(post("{\"kind\":\"restart\",\"settleSeconds\":-1}").contains("settleSeconds"));
         assertTrue(post("{\"kind\":\"restart\",\"settleSeconds\":1e999}").contains("settleSeconds"));
         assertTrue(post("{\"kind\":\"restart\",\"reason\":\"a\\nb\"}").contains("reason"));

@@ -149,7 +149,7 @@ class UnitHistoryTest {
         Files.writeString(
                 file(),
                 "{\"version\":1,\"run\":{\"bootId\":\"b\",\"running\":true},"
-                        + "\"foreign\":{\"change\":\"restarted\",\"at\":\"today\",\"message\":\"m\"}}");
+                        + "\"foreign\":{\"kind\":\"restarted\",\"detectedAt\":\"today\",\"message\":\"m\"}}");
 
         UnitHistory runs = open();
         runs.see(active("B"));

@@ -21,15 +21,15 @@ record FaultCase(Fault fault, Point point, boolean leader) {
      * tries them at any moment, with the shipped code.
      */
     private static final Set<String> ALWAYS = Set.of(
-            "hand-over.after/leader-moves/leader",
-            "mark.after/agent-frozen-rival-down",
+            "move-leader.after/leader-moves/leader",
+            "record.after/agent-frozen-rival-down",
             "stop.after/cancelled",
             "stop.after/cut-off-from-etcd",
             "etcd-stop.before/agent-frozen-rival-down",
             "etcd-stop.before/agent-killed",
             "etcd-stop.after/another-member-crashes",
             "start.after/local-etcd-killed",
-            "clear.after/agent-killed");
+            "cleanup.after/agent-killed");
 
     /** Its name in the output and in {@code -Dfaults}. */
     String name() {
@@ -69,7 +69,7 @@ record FaultCase(Fault fault, Point point, boolean leader) {
             for (Fault fault : Fault.values()) {
                 if (fault.strikesAt(point)) {
                     all.add(new FaultCase(fault, point, false));
-                    if (point == Point.HAND_OVER_AFTER || fault == Fault.LEADER_MOVES) {
+                    if (point == Point.MOVE_LEADER_AFTER || fault == Fault.LEADER_MOVES) {
                         all.add(new FaultCase(fault, point, true));
                     }
                 }

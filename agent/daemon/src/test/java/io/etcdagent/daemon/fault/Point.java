@@ -6,17 +6,17 @@ import java.util.Locale;
 enum Point {
     QUEUE_AFTER(Stage.RUNNING),
     CHECK_AFTER(Stage.RUNNING),
-    HAND_OVER_AFTER(Stage.RUNNING),
-    MARK_AFTER(Stage.RUNNING),
-    ARM_AFTER(Stage.RUNNING),
+    MOVE_LEADER_AFTER(Stage.RUNNING),
+    RECORD_AFTER(Stage.RUNNING),
+    ARM_TIMER_AFTER(Stage.RUNNING),
     STOP_AFTER(Stage.RUNNING),
     ETCD_STOP_BEFORE(Stage.PAST_LAST_LOOK),
     ETCD_STOP_AFTER(Stage.DOWN),
     /** Only for a restart with a step. */
-    BETWEEN_AFTER(Stage.DOWN),
+    HOOK_AFTER(Stage.DOWN),
     START_AFTER(Stage.STARTED),
     VERIFY_AFTER(Stage.STARTED),
-    CLEAR_AFTER(Stage.VERIFIED);
+    CLEANUP_AFTER(Stage.VERIFIED);
 
     /** The state of the member at that point. */
     enum Stage {
@@ -59,6 +59,6 @@ enum Point {
 
     /** Whether the disruption record exists. */
     boolean recorded() {
-        return compareTo(MARK_AFTER) > 0;
+        return compareTo(RECORD_AFTER) > 0;
     }
 }

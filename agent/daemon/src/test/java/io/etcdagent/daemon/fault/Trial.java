@@ -53,7 +53,7 @@ final class Trial {
      */
     private Operation orderUntilHeld() {
         points().arm(of.point().word());
-        OperationRequest request = restart(of.point() == Point.BETWEEN_AFTER ? FaultCluster.STEP : null);
+        OperationRequest request = restart(of.point() == Point.HOOK_AFTER ? FaultCluster.STEP : null);
         return Await.until(
                 "a restart of " + target.name() + " comes to " + of.point().word(),
                 FaultCluster.WITHIN,

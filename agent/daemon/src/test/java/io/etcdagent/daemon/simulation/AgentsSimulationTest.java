@@ -514,7 +514,7 @@ class AgentsSimulationTest {
 
         private boolean mayReboot(Host host) {
             return recordOf(host)
-                    .filter(key -> key.value().contains("\"phase\":\"between\""))
+                    .filter(key -> key.value().contains("\"phase\":\"hook\""))
                     .isPresent();
         }
 
