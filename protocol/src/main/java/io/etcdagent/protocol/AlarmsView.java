@@ -13,9 +13,9 @@ public record AlarmsView(List<AlarmView> alarms) {
      * @param memberId the member that etcd names for the alarm
      * @param memberName the member's name; empty if no member has that id
      * @param alarm {@code NOSPACE}, {@code CORRUPT}, or the number of an alarm that the agent does not know
-     * @param meaning what it means, in a sentence for an operator
-     * @param next what to do next
+     * @param description what it means, in a sentence for an operator
+     * @param remedy what to do next
      */
     @Json
-    public record AlarmView(String memberId, String memberName, String alarm, String meaning, String next) {}
+    public record AlarmView(String memberId, String memberName, String alarm, String description, String remedy) {}
 }

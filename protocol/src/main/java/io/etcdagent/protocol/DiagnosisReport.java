@@ -8,12 +8,12 @@ import org.jspecify.annotations.Nullable;
  * The answer to {@code GET /v1/diagnosis}: why the member of this node is down or sick.
  *
  * @param memberId empty until the member has answered once
- * @param well whether the member is healthy; if not, and there are no findings, the cause is not known
- * @param standing the state of unit and member
+ * @param healthy whether the member is healthy; if not, and there are no findings, the cause is not known
+ * @param summary the state of unit and member
  * @param findings what is wrong, the cause first
  * @param ruledOut failures that etcd's log mentions, but that do not apply, or no longer
- * @param lastLines the newest lines of etcd's log, the oldest first
- * @param unseen what could not be checked, each with the reason
+ * @param logTail the newest lines of etcd's log, the oldest first
+ * @param skippedChecks what could not be checked, each with the reason
  * @param checkedAt ISO 8601
  */
 @Json
@@ -21,12 +21,12 @@ public record DiagnosisReport(
         String memberId,
         String memberName,
         String host,
-        boolean well,
-        String standing,
+        boolean healthy,
+        String summary,
         List<FindingView> findings,
         List<RuledOutView> ruledOut,
-        List<String> lastLines,
-        List<String> unseen,
+        List<String> logTail,
+        List<String> skippedChecks,
         String checkedAt) {
 
     /**
@@ -36,7 +36,7 @@ public record DiagnosisReport(
      * @param diagnosis what is wrong
      * @param evidence the line of etcd's log that shows it, shortened; absent if it was found elsewhere
      * @param reasons why that is believed
-     * @param next what to do next
+     * @param nextSteps what to do next
      * @param avoid what not to do
      * @param recovery whether replacing the member helps
      */
@@ -46,20 +46,20 @@ public record DiagnosisReport(
             String diagnosis,
             @Nullable String evidence,
             List<String> reasons,
-            List<String> next,
+            List<String> nextSteps,
             String avoid,
             RecoveryAdvice recovery) {}
 
     /** Whether {@code recover}, which replaces the member, helps with a finding. */
-    public enum RecoveryAdvice implements Word {
+    public enum RecoveryAdvice implements WireEnum {
         /** It fixes this. */
-        MENDS,
+        RECOMMENDED,
 
         /** It does not help, because the cause is elsewhere. */
-        DOES_NOT_HELP,
+        NOT_RECOMMENDED,
 
         /** An operator has to decide, because the agent does not know enough. */
-        HUMAN
+        OPERATOR_DECISION
     }
 
     /**

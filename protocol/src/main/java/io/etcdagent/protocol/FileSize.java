@@ -11,7 +11,7 @@ public final class FileSize {
     private FileSize() {}
 
     /** For example {@code 512 B}, {@code 40.1 MiB}. */
-    public static String of(long bytes) {
+    public static String format(long bytes) {
         if (bytes < 1024) {
             return bytes + " B";
         }

@@ -5,4 +5,4 @@ import java.util.List;
 
 /** The answer to {@code GET /v1/gates}: the gates that a restart of this member would have to pass now. */
 @Json
-public record GatesReport(String memberId, String memberName, boolean open, List<GateView> stop) {}
+public record GatesReport(String memberId, String memberName, boolean passed, List<GateView> gates) {}

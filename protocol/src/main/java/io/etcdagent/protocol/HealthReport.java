@@ -31,7 +31,7 @@ public record HealthReport(
             @Nullable DisruptionView disruption,
             @Nullable RolloutView rollout,
             List<CheckView> checks) {
-        this(cluster.verdict().worse(node.verdict()), cluster, members, node, disruption, rollout, checks);
+        this(cluster.verdict().worst(node.verdict()), cluster, members, node, disruption, rollout, checks);
     }
 
     /**
@@ -39,7 +39,7 @@ public record HealthReport(
      * about the cluster.
      */
     public static boolean isNodeWorse(ClusterHealth cluster, NodeHealth node) {
-        return node.stale() || cluster.verdict().worse(node.verdict()) != cluster.verdict();
+        return node.stale() || cluster.verdict().worst(node.verdict()) != cluster.verdict();
     }
 
     /** A report without detailed checks. */
@@ -88,7 +88,7 @@ public record HealthReport(
             @Nullable String error) {}
 
     /** How one member answered when it was asked directly. */
-    public enum MemberVerdict implements Word {
+    public enum MemberVerdict implements WireEnum {
         /** A linearizable read through this very member succeeded. */
         HEALTHY,
 
@@ -116,7 +116,7 @@ public record HealthReport(
      * @param checkedAt when the report was made
      * @param ageMillis the age of the report when the answer was given, by a monotonic clock
      * @param stale whether the agent's last check is too old, so that the verdicts cannot be trusted
-     * @param foreign the newest change of etcd's unit that this agent did not make; absent if none is known
+     * @param externalChange the newest change of etcd's unit that this agent did not make; absent if none is known
      */
     @Json
     public record NodeHealth(
@@ -130,14 +130,14 @@ public record HealthReport(
             long ageMillis,
             boolean stale,
             String agentVersion,
-            @Nullable ForeignChange foreign) {}
+            @Nullable ExternalChange externalChange) {}
 
     /**
      * The unit that runs etcd on this node.
      *
      * @param kind {@code systemd} or {@code child-process}
      * @param activeState systemd's ActiveState: active, activating, inactive, failed, ...
-     * @param invocation identifies this run of etcd; each start has another one
+     * @param invocationId identifies this run of etcd; each start has another one
      * @param since when it reached its state, ISO 8601; absent if that is not known
      * @param mainPid 0 if no process is running
      */
@@ -147,7 +147,7 @@ public record HealthReport(
             String kind,
             String activeState,
             String subState,
-            @Nullable String invocation,
+            @Nullable String invocationId,
             @Nullable String since,
             long mainPid,
             String result) {}
@@ -155,15 +155,15 @@ public record HealthReport(
     /**
      * A start or an end of etcd on this node that its agent did not cause.
      *
-     * @param change what happened
-     * @param at when the agent saw it, ISO 8601
+     * @param kind what happened
+     * @param detectedAt when the agent saw it, ISO 8601
      * @param message one line for an operator
      */
     @Json
-    public record ForeignChange(ForeignChangeKind change, String at, String message) {}
+    public record ExternalChange(ExternalChangeKind kind, String detectedAt, String message) {}
 
     /** How etcd was changed without its agent. */
-    public enum ForeignChangeKind implements Word {
+    public enum ExternalChangeKind implements WireEnum {
         /** The machine was booted, and etcd with it. */
         REBOOTED,
         /** Another run of etcd has replaced the one that was known. */
@@ -176,26 +176,26 @@ public record HealthReport(
      * A detailed check, of something that operators of etcd usually watch. It does not affect gates. A critical one degrades the node.
      *
      * @param id stable, for programs
-     * @param found what was found, in a sentence
+     * @param message what was found, in a sentence
      * @param value the worst value that was found, in the unit; absent if there is nothing to count
      * @param threshold where the warning begins, in the unit; absent if anything found is a warning
      * @param unit {@code percent}, {@code seconds} or {@code count}
-     * @param reason why the threshold is where it is by default
+     * @param rationale why the threshold is where it is by default
      * @param remedy what to do next; absent if there is nothing to do
      */
     @Json
     public record CheckView(
             String id,
             CheckState state,
-            String found,
+            String message,
             @Nullable Double value,
             @Nullable Double threshold,
             String unit,
-            String reason,
+            String rationale,
             @Nullable String remedy) {}
 
     /** The result of a detailed check. */
-    public enum CheckState implements Word {
+    public enum CheckState implements WireEnum {
         /** Within its threshold. */
         OK,
 

@@ -11,16 +11,16 @@ import org.jspecify.annotations.Nullable;
  */
 @Json
 public record InspectLine(
-        @Nullable InspectHead head,
+        @Nullable InspectHeader header,
         @Nullable KeyView key,
         @Nullable TableView table,
         @Nullable LeaseView lease,
         @Nullable EventView event,
-        @Nullable InspectEnd end,
+        @Nullable InspectTrailer trailer,
         @Nullable Problem problem) {
 
-    public static InspectLine of(InspectHead head) {
-        return new InspectLine(head, null, null, null, null, null, null);
+    public static InspectLine of(InspectHeader header) {
+        return new InspectLine(header, null, null, null, null, null, null);
     }
 
     public static InspectLine of(KeyView key) {
@@ -39,8 +39,8 @@ public record InspectLine(
         return new InspectLine(null, null, null, null, event, null, null);
     }
 
-    public static InspectLine of(InspectEnd end) {
-        return new InspectLine(null, null, null, null, null, end, null);
+    public static InspectLine of(InspectTrailer trailer) {
+        return new InspectLine(null, null, null, null, null, trailer, null);
     }
 
     public static InspectLine of(Problem problem) {
@@ -56,7 +56,7 @@ public record InspectLine(
      * @param stale whether the member answered alone, from the data that it has applied, which may be old
      */
     @Json
-    public record InspectHead(String clusterId, String memberId, long revision, boolean stale) {}
+    public record InspectHeader(String clusterId, String memberId, long revision, boolean stale) {}
 
     /**
      * A key at one revision.
@@ -88,8 +88,8 @@ public record InspectLine(
      * @param depth how many levels the prefix is below the requested one, which has 0
      * @param keys how many keys there are
      * @param bytes the size of keys and values together
-     * @param newestRevision the revision of the newest write to any of them
-     * @param folded how many small tables within the prefix are combined here, because they are not listed one by one;
+     * @param maxModRevision the revision of the newest write to any of them
+     * @param mergedTables how many small tables within the prefix are combined here, because they are not listed one by one;
      *     absent for a single table
      */
     @Json
@@ -98,8 +98,8 @@ public record InspectLine(
             int depth,
             long keys,
             long bytes,
-            long newestRevision,
-            @Nullable Long folded) {}
+            long maxModRevision,
+            @Nullable Long mergedTables) {}
 
     /**
      * A lease.
@@ -107,7 +107,7 @@ public record InspectLine(
      * @param grantedSeconds the time for which it was granted; absent if only its id is known
      * @param remainingSeconds the time until it expires
      * @param keys the names of its keys, in base64
-     * @param trouble why something is absent
+     * @param error why something is absent
      */
     @Json
     public record LeaseView(
@@ -115,7 +115,7 @@ public record InspectLine(
             @Nullable Long grantedSeconds,
             @Nullable Long remainingSeconds,
             @Nullable List<String> keys,
-            @Nullable String trouble) {}
+            @Nullable String error) {}
 
     /**
      * A change of a key.
@@ -127,7 +127,7 @@ public record InspectLine(
     public record EventView(EventKind kind, KeyView key) {}
 
     /** How a key has changed. */
-    public enum EventKind implements Word {
+    public enum EventKind implements WireEnum {
         PUT,
         DELETE
     }
@@ -138,5 +138,5 @@ public record InspectLine(
      * @param count how many keys, tables, leases or events there were
      */
     @Json
-    public record InspectEnd(long count) {}
+    public record InspectTrailer(long count) {}
 }

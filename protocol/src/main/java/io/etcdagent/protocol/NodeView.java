@@ -12,7 +12,7 @@ import org.jspecify.annotations.Nullable;
  * @param operation the operation that is running on this node
  * @param disruption the member that is down on purpose, anywhere in the cluster, as it was read last
  * @param rollout the rollout that is running or paused
- * @param coordination what an earlier operation left over on this node, or why the rollout could not be read; absent if
+ * @param coordinationWarning what an earlier operation left over on this node, or why the rollout could not be read; absent if
  *     all is well
  */
 @Json
@@ -22,4 +22,4 @@ public record NodeView(
         @Nullable OperationView operation,
         @Nullable DisruptionView disruption,
         @Nullable RolloutView rollout,
-        @Nullable String coordination) {}
+        @Nullable String coordinationWarning) {}

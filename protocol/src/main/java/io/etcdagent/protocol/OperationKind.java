@@ -1,7 +1,7 @@
 package io.etcdagent.protocol;
 
 /** The kinds of operations on the member of this node. */
-public enum OperationKind implements Word {
+public enum OperationKind implements WireEnum {
     /** Stop etcd, start it again, wait until it has caught up. */
     RESTART,
 
@@ -67,7 +67,7 @@ public enum OperationKind implements Word {
      * {@link Phase#START} on.
      */
     public boolean lastsUntilStart(Phase phase) {
-        return lastsUntilStart() && (phase == Phase.STOP || phase == Phase.BETWEEN);
+        return lastsUntilStart() && (phase == Phase.STOP || phase == Phase.HOOK);
     }
 
     /**

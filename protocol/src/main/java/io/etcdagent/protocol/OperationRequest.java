@@ -9,7 +9,7 @@ import org.jspecify.annotations.Nullable;
  * The body of {@code POST /v1/operations}.
  *
  * @param reason shown to everybody who checks the cluster meanwhile
- * @param between the name of a step to run while etcd is down; {@link #REBOOT} reboots the host
+ * @param hook the name of a step to run while etcd is down; {@link #REBOOT} reboots the host
  * @param settleSeconds how long the start gates must stay open, in seconds; 2 if absent
  * @param dryRun whether only to check the gates
  * @param allowOutage whether a cluster of one or two members may be down meanwhile
@@ -22,7 +22,7 @@ import org.jspecify.annotations.Nullable;
 public record OperationRequest(
         OperationKind kind,
         @Nullable String reason,
-        @Nullable String between,
+        @Nullable String hook,
         @Nullable Double settleSeconds,
         boolean dryRun,
         boolean allowOutage,
@@ -38,12 +38,12 @@ public record OperationRequest(
     public static final String REBOOT_IF_REQUIRED = "reboot-if-required";
 
     /** Whether a restart with that step reboots the host. */
-    public static boolean reboots(@Nullable String between) {
-        return REBOOT.equals(between) || REBOOT_IF_REQUIRED.equals(between);
+    public static boolean isRebootHook(@Nullable String hook) {
+        return REBOOT.equals(hook) || REBOOT_IF_REQUIRED.equals(hook);
     }
 
     /** How long the start gates must stay open if a request has these {@code settleSeconds}. */
-    public static Duration settle(@Nullable Double seconds) {
+    public static Duration settleTime(@Nullable Double seconds) {
         return seconds == null ? Duration.ofSeconds(2) : Duration.ofMillis(Math.round(seconds * 1000));
     }
 
@@ -54,46 +54,46 @@ public record OperationRequest(
 
     public OperationRequest withReason(@Nullable String text) {
         return new OperationRequest(
-                kind, text, between, settleSeconds, dryRun, allowOutage, overrides, keepRevisions, cluster, backup);
+                kind, text, hook, settleSeconds, dryRun, allowOutage, overrides, keepRevisions, cluster, backup);
     }
 
-    public OperationRequest withBetween(@Nullable String step) {
+    public OperationRequest withHook(@Nullable String step) {
         return new OperationRequest(
                 kind, reason, step, settleSeconds, dryRun, allowOutage, overrides, keepRevisions, cluster, backup);
     }
 
     public OperationRequest withSettleSeconds(@Nullable Double seconds) {
         return new OperationRequest(
-                kind, reason, between, seconds, dryRun, allowOutage, overrides, keepRevisions, cluster, backup);
+                kind, reason, hook, seconds, dryRun, allowOutage, overrides, keepRevisions, cluster, backup);
     }
 
     public OperationRequest withDryRun(boolean only) {
         return new OperationRequest(
-                kind, reason, between, settleSeconds, only, allowOutage, overrides, keepRevisions, cluster, backup);
+                kind, reason, hook, settleSeconds, only, allowOutage, overrides, keepRevisions, cluster, backup);
     }
 
     public OperationRequest withAllowOutage(boolean allowed) {
         return new OperationRequest(
-                kind, reason, between, settleSeconds, dryRun, allowed, overrides, keepRevisions, cluster, backup);
+                kind, reason, hook, settleSeconds, dryRun, allowed, overrides, keepRevisions, cluster, backup);
     }
 
     public OperationRequest withOverrides(@Nullable List<String> gates) {
         return new OperationRequest(
-                kind, reason, between, settleSeconds, dryRun, allowOutage, gates, keepRevisions, cluster, backup);
+                kind, reason, hook, settleSeconds, dryRun, allowOutage, gates, keepRevisions, cluster, backup);
     }
 
     public OperationRequest withKeepRevisions(@Nullable Long count) {
         return new OperationRequest(
-                kind, reason, between, settleSeconds, dryRun, allowOutage, overrides, count, cluster, backup);
+                kind, reason, hook, settleSeconds, dryRun, allowOutage, overrides, count, cluster, backup);
     }
 
     public OperationRequest withCluster(@Nullable String name) {
         return new OperationRequest(
-                kind, reason, between, settleSeconds, dryRun, allowOutage, overrides, keepRevisions, name, backup);
+                kind, reason, hook, settleSeconds, dryRun, allowOutage, overrides, keepRevisions, name, backup);
     }
 
     public OperationRequest withBackup(@Nullable String file) {
         return new OperationRequest(
-                kind, reason, between, settleSeconds, dryRun, allowOutage, overrides, keepRevisions, cluster, file);
+                kind, reason, hook, settleSeconds, dryRun, allowOutage, overrides, keepRevisions, cluster, file);
     }
 }

@@ -1,7 +1,7 @@
 package io.etcdagent.protocol;
 
 /** The state of an operation. */
-public enum OperationState implements Word {
+public enum OperationState implements WireEnum {
     /** Not ended yet. */
     RUNNING,
 
@@ -12,7 +12,7 @@ public enum OperationState implements Word {
     REFUSED,
 
     /** Somebody cancelled it before anything was stopped. */
-    CANCELLED,
+    CANCELED,
 
     /** It ended in any other way; its message says what is left to do. */
     FAILED

@@ -11,7 +11,7 @@ import org.jspecify.annotations.Nullable;
  * @param message one line for an operator
  * @param requestedBy who requested it, as the agent saw them
  * @param gates the gates that refused it, that it waits for, or that were overridden; otherwise empty
- * @param space for a defragmentation that succeeded
+ * @param dbSize for a defragmentation that succeeded
  */
 @Json
 public record OperationView(
@@ -27,9 +27,9 @@ public record OperationView(
         String startedAt,
         @Nullable String endedAt,
         List<GateView> gates,
-        @Nullable BackendSpace space) {
+        @Nullable DbSizeChange dbSize) {
 
     /** The size of a member's backend file before and after it was defragmented, in bytes. */
     @Json
-    public record BackendSpace(long bytesBefore, long bytesAfter) {}
+    public record DbSizeChange(long bytesBefore, long bytesAfter) {}
 }

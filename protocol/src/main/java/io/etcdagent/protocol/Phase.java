@@ -4,7 +4,7 @@ package io.etcdagent.protocol;
  * The phases of an operation in their order. No kind of operation has all of them. What a phase means for etcd depends
  * on the kind: see {@link OperationKind}.
  */
-public enum Phase implements Word {
+public enum Phase implements WireEnum {
     /** Wait for the restart lock. */
     QUEUE,
 
@@ -12,13 +12,13 @@ public enum Phase implements Word {
     CHECK,
 
     /** Make another member the leader. */
-    HAND_OVER,
+    MOVE_LEADER,
 
     /** In a recovery only: take a snapshot of a healthy member and verify it. */
     SNAPSHOT,
 
     /** Write the disruption record into etcd. */
-    MARK,
+    RECORD,
 
     /** To clear NOSPACE only: have etcd delete old revisions. */
     COMPACT,
@@ -27,13 +27,13 @@ public enum Phase implements Word {
     DEFRAGMENT,
 
     /** Arm the rescue timer, which starts etcd if the agent dies. */
-    ARM,
+    ARM_TIMER,
 
     /** Stop etcd. */
     STOP,
 
     /** Run the operator's own step while etcd is down. */
-    BETWEEN,
+    HOOK,
 
     /** In a recovery only: remove the dead member from the cluster. */
     REMOVE,
@@ -60,5 +60,5 @@ public enum Phase implements Word {
     COMPARE,
 
     /** Remove the rescue timer, the disruption record and the restart lock. To clear NOSPACE: disarm the alarms. */
-    CLEAR
+    CLEANUP
 }

@@ -39,14 +39,14 @@ public record Problem(
         public static ConflictView of(OperationView operation) {
             return new ConflictView(
                     operation.id(),
-                    operation.kind().word(),
-                    operation.state().word(),
+                    operation.kind().wireName(),
+                    operation.state().wireName(),
                     Routes.operation(operation.id()));
         }
 
         public static ConflictView of(RolloutView rollout) {
             return new ConflictView(
-                    rollout.id(), rollout.kind().word(), rollout.state().word(), Routes.ROLLOUT);
+                    rollout.id(), rollout.kind().wireName(), rollout.state().wireName(), Routes.ROLLOUT);
         }
     }
 }

@@ -15,9 +15,9 @@ public record RolesView(List<RoleView> roles) {
      * What a role permits.
      *
      * @param access {@code read}, {@code write} or {@code readwrite}
-     * @param from the first key, in base64
-     * @param end the key after the last one, in base64: empty for the first key alone, a zero byte for no end
+     * @param key the first key, in base64
+     * @param rangeEnd the key after the last one, in base64: empty for the first key alone, a zero byte for no end
      */
     @Json
-    public record PermissionView(String access, String from, String end) {}
+    public record PermissionView(String access, String key, String rangeEnd) {}
 }

@@ -1,7 +1,7 @@
 package io.etcdagent.protocol;
 
 /** What a rollout does to each member. */
-public enum RolloutKind implements Word {
+public enum RolloutKind implements WireEnum {
     /** Restart it, as {@link OperationKind#RESTART}. */
     RESTART,
 

@@ -18,7 +18,7 @@ import org.jspecify.annotations.Nullable;
 public record RolloutRequest(
         @Nullable RolloutKind kind,
         @Nullable String reason,
-        @Nullable String between,
+        @Nullable String hook,
         @Nullable Double settleSeconds,
         @Nullable List<String> members,
         @Nullable String ifVersionOlderThan,
@@ -30,24 +30,24 @@ public record RolloutRequest(
     public RolloutRequest(
             @Nullable RolloutKind kind,
             @Nullable String reason,
-            @Nullable String between,
+            @Nullable String hook,
             @Nullable Double settleSeconds,
             @Nullable List<String> members,
             @Nullable String ifVersionOlderThan,
             int failureBudget,
             boolean dryRun) {
-        this(kind, reason, between, settleSeconds, members, ifVersionOlderThan, failureBudget, dryRun, null);
+        this(kind, reason, hook, settleSeconds, members, ifVersionOlderThan, failureBudget, dryRun, null);
     }
 
     /** The same as a dry run. */
     public RolloutRequest asDryRun() {
         return new RolloutRequest(
-                kind, reason, between, settleSeconds, members, ifVersionOlderThan, failureBudget, true, window);
+                kind, reason, hook, settleSeconds, members, ifVersionOlderThan, failureBudget, true, window);
     }
 
     /** A restart of every voter. */
     public static RolloutRequest restart(
-            @Nullable String reason, @Nullable String between, @Nullable Double settleSeconds) {
-        return new RolloutRequest(RolloutKind.RESTART, reason, between, settleSeconds, null, null, 0, false);
+            @Nullable String reason, @Nullable String hook, @Nullable Double settleSeconds) {
+        return new RolloutRequest(RolloutKind.RESTART, reason, hook, settleSeconds, null, null, 0, false);
     }
 }

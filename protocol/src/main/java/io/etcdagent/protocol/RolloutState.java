@@ -1,7 +1,7 @@
 package io.etcdagent.protocol;
 
 /** The state of a rollout. */
-public enum RolloutState implements Word {
+public enum RolloutState implements WireEnum {
     /** The result of a dry run. Nothing was written, and nothing will be done. */
     PLANNED,
 

@@ -1,14 +1,14 @@
 package io.etcdagent.protocol;
 
 import io.avaje.jsonb.Json;
-import io.etcdagent.protocol.OperationView.BackendSpace;
+import io.etcdagent.protocol.OperationView.DbSizeChange;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
  * A rollout. Each line of {@code GET /v1/rollouts/current/events} is one, in its state after a change.
  *
- * @param between the step that is run on each node while its etcd is down
+ * @param hook the step that is run on each node while its etcd is down
  * @param settleMillis how long the start gates must hold for each member
  * @param failureBudget how many members may fail without a pause
  * @param ifVersionOlderThan members of this version of etcd or a newer one are skipped
@@ -31,7 +31,7 @@ public record RolloutView(
         String requestedBy,
         String createdAt,
         @Nullable String endedAt,
-        @Nullable String between,
+        @Nullable String hook,
         long settleMillis,
         int failureBudget,
         @Nullable String ifVersionOlderThan,
@@ -46,13 +46,14 @@ public record RolloutView(
      * Whether it is over or paused, and no member is still being brought back. Then the agents do nothing until
      * somebody changes it, and they end the streams of its events.
      */
-    public boolean atRest() {
-        return state != RolloutState.RUNNING && in(RolloutMemberState.RUNNING).isEmpty();
+    public boolean isIdle() {
+        return state != RolloutState.RUNNING
+                && membersInState(RolloutMemberState.RUNNING).isEmpty();
     }
 
     /** Its members in one state. */
-    public List<RolloutMemberView> in(RolloutMemberState wanted) {
-        return members.stream().filter(member -> member.state() == wanted).toList();
+    public List<RolloutMemberView> membersInState(RolloutMemberState memberState) {
+        return members.stream().filter(member -> member.state() == memberState).toList();
     }
 
     /**
@@ -62,7 +63,7 @@ public record RolloutView(
      * @param message one line: what is happening, how it ended, or, in a plan, why it has this position
      * @param gates those that it is waiting for, or that refused it
      * @param log for a member that failed: the newest lines of etcd's log, oldest first
-     * @param space for a member that was defragmented
+     * @param dbSize for a member that was defragmented
      */
     @Json
     public record RolloutMemberView(
@@ -75,10 +76,10 @@ public record RolloutView(
             @Nullable String endedAt,
             List<GateView> gates,
             List<String> log,
-            @Nullable BackendSpace space) {}
+            @Nullable DbSizeChange dbSize) {}
 
     /** The state of one member in a rollout. */
-    public enum RolloutMemberState implements Word {
+    public enum RolloutMemberState implements WireEnum {
         /** Its turn has not come. */
         PENDING,
 
@@ -98,10 +99,10 @@ public record RolloutView(
     /**
      * Who paused a rollout, why and when.
      *
-     * @param by who requested it, as the agent saw them, or the agent that met a failure
+     * @param pausedBy who requested it, as the agent saw them, or the agent that met a failure
      * @param reason one line; empty if none was given
      * @param since by the clock of the agent that wrote it
      */
     @Json
-    public record RolloutPause(String by, String reason, String since) {}
+    public record RolloutPause(String pausedBy, String reason, String since) {}
 }

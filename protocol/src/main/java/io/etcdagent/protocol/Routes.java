@@ -50,7 +50,7 @@ public final class Routes {
     public static final String JSON_LINES = "application/x-ndjson";
 
     /** For a backend file. */
-    public static final String OCTETS = "application/octet-stream";
+    public static final String OCTET_STREAM = "application/octet-stream";
 
     /** RFC 9457, section 3. */
     public static final String PROBLEM_JSON = "application/problem+json";
@@ -59,7 +59,7 @@ public final class Routes {
 
     /** The path of an operation. Whatever an operator typed as its id, the path cannot lead to another route. */
     public static String operation(String id) {
-        return OPERATIONS + '/' + percentEncoded(id.getBytes(StandardCharsets.UTF_8));
+        return OPERATIONS + '/' + percentEncode(id.getBytes(StandardCharsets.UTF_8));
     }
 
     public static String operationEvents(String id) {
@@ -68,11 +68,11 @@ public final class Routes {
 
     /** The path of a key, which may contain any bytes. */
     public static String key(byte[] key) {
-        return KEYS + '/' + percentEncoded(key);
+        return KEYS + '/' + percentEncode(key);
     }
 
     /** Encodes any bytes for a path segment or for the value of a query parameter. */
-    public static String percentEncoded(byte[] bytes) {
+    public static String percentEncode(byte[] bytes) {
         // The JDK's encoder is for forms, where a plus sign is a space. And a segment that has only dots would mean a
         // parent path.
         return URLEncoder.encode(new String(bytes, StandardCharsets.ISO_8859_1), StandardCharsets.ISO_8859_1)

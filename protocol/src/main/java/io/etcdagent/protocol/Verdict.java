@@ -1,7 +1,7 @@
 package io.etcdagent.protocol;
 
 /** The health of a cluster or of a node. */
-public enum Verdict implements Word {
+public enum Verdict implements WireEnum {
     /** Everything checked is as it should be. */
     HEALTHY,
 
@@ -11,7 +11,7 @@ public enum Verdict implements Word {
     /** It does not work. For a cluster: there is no quorum, or no voter accepts connections. */
     UNAVAILABLE;
 
-    public Verdict worse(Verdict other) {
+    public Verdict worst(Verdict other) {
         return compareTo(other) >= 0 ? this : other;
     }
 }

@@ -20,6 +20,6 @@ class FileSizeTest {
         "9223372036854775807, 8388608.0 TiB"
     })
     void isTheLargestUnitThatItFills(long bytes, String words) {
-        assertEquals(words, FileSize.of(bytes));
+        assertEquals(words, FileSize.format(bytes));
     }
 }

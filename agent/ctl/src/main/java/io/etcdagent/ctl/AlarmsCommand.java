@@ -45,8 +45,8 @@ class AlarmsCommand implements Subcommand {
                     + (alarm.memberName().isEmpty()
                             ? alarm.memberId() + ", which is not a member"
                             : member(alarm.memberName(), alarm.memberId())));
-            lines.add("  " + alarm.meaning());
-            lines.add("  next: " + alarm.next());
+            lines.add("  " + alarm.description());
+            lines.add("  next: " + alarm.remedy());
         }
         return lines;
     }

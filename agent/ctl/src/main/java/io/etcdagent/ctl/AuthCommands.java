@@ -72,8 +72,8 @@ final class AuthCommands {
         }
 
         private static String keys(PermissionView permission) {
-            byte[] from = Base64.getDecoder().decode(permission.from());
-            byte[] end = Base64.getDecoder().decode(permission.end());
+            byte[] from = Base64.getDecoder().decode(permission.key());
+            byte[] end = Base64.getDecoder().decode(permission.rangeEnd());
             String first = KeyFormat.text(from);
             if (end.length == 0) {
                 return first;

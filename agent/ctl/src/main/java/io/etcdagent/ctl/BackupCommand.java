@@ -8,7 +8,7 @@ import io.etcdagent.protocol.BackupRequest;
 import io.etcdagent.protocol.BackupsView;
 import io.etcdagent.protocol.BackupsView.BackupTask;
 import io.etcdagent.protocol.BackupsView.BackupView;
-import io.etcdagent.protocol.BackupsView.NewestBackup;
+import io.etcdagent.protocol.BackupsView.LatestBackup;
 import io.etcdagent.protocol.FileSize;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.client.AgentException;
@@ -51,7 +51,7 @@ class BackupCommand implements Subcommand {
         if (interval == null) {
             lines.add("no regular backups are made; to change that, set ETCD_AGENT_BACKUP_EVERY");
         } else {
-            lines.add(newest(view.newest()) + "; a new one is made every " + duration(Duration.ofSeconds(interval)));
+            lines.add(newest(view.latest()) + "; a new one is made every " + duration(Duration.ofSeconds(interval)));
         }
         if (view.backups().isEmpty()) {
             lines.add("no backups on this node, in " + view.directory());
@@ -61,21 +61,21 @@ class BackupCommand implements Subcommand {
             for (BackupView backup : view.backups()) {
                 table.row(
                         backup.file(),
-                        backup.begunAt(),
+                        backup.startedAt(),
                         backup.revision(),
-                        FileSize.of(backup.bytes()),
-                        backup.damaged() ? "damaged, do not restore it" : "");
+                        FileSize.format(backup.bytes()),
+                        backup.corrupt() ? "damaged, do not restore it" : "");
             }
             lines.addAll(table.lines());
         }
-        String trouble = view.trouble();
+        String trouble = view.error();
         if (trouble != null) {
             lines.add(Colour.WARN.of("warning: ") + trouble);
         }
         return lines;
     }
 
-    private static String newest(@Nullable NewestBackup newest) {
+    private static String newest(@Nullable LatestBackup newest) {
         return newest == null
                 ? Colour.WARN.of("no backup of the cluster is known")
                 : "newest backup of the cluster: " + newest.file() + " on " + newest.host() + ", "
@@ -123,7 +123,7 @@ class BackupCommand implements Subcommand {
     /** Starts a task and waits for its end, which takes minutes for a large database. */
     private static ExitCode follow(EtcdAgentCtl ctl, BackupRequest request)
             throws AgentException, CommandFailure, InterruptedException {
-        BackupTask begun = taskIn(ctl.request(agent -> agent.beginBackup(request)));
+        BackupTask begun = taskIn(ctl.request(agent -> agent.startBackup(request)));
         BackupTask now = begun;
         while (now.state() == OperationState.RUNNING) {
             TimeUnit.MILLISECONDS.sleep(LOOK_AGAIN_MILLIS);

@@ -43,7 +43,7 @@ final class DataCommands {
         @Override
         public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandFailure {
             byte[] begin = prefix.bytes();
-            DataQuery all = consistency.of(revision.of(DataQuery.everything().prefix(begin)));
+            DataQuery all = consistency.of(revision.of(DataQuery.all().prefix(begin)));
             DataQuery query = keysOnly ? all.keysOnly() : all;
             return new KeyPrinter(ctl).keys(KeySource.ofAgent(ctl.agent().keys(query, IDLE)), begin);
         }
@@ -76,7 +76,7 @@ final class DataCommands {
         public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandFailure {
             value.check(ctl);
             byte[] name = key.bytes();
-            DataQuery query = consistency.of(revision.of(DataQuery.everything()));
+            DataQuery query = consistency.of(revision.of(DataQuery.all()));
             KeySource found = KeySource.ofAgent(ctl.agent().key(name, query, IDLE));
             return new KeyPrinter(ctl).key(found, name, "", value);
         }
@@ -108,7 +108,7 @@ final class DataCommands {
         @Override
         public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandFailure {
             byte[] begin = prefix.bytes();
-            DataQuery query = DataQuery.everything().prefix(begin).depth(depth.levels());
+            DataQuery query = DataQuery.all().prefix(begin).depth(depth.levels());
             return new KeyPrinter(ctl)
                     .tables(KeySource.ofAgent(ctl.agent().tables(consistency.of(revision.of(query)), IDLE)), begin);
         }
@@ -125,7 +125,7 @@ final class DataCommands {
 
         @Override
         public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandFailure {
-            DataQuery query = consistency.of(DataQuery.everything());
+            DataQuery query = consistency.of(DataQuery.all());
             return new KeyPrinter(ctl).leases(KeySource.ofAgent(ctl.agent().leases(query, IDLE)));
         }
     }

@@ -139,10 +139,10 @@ final class DbCommand {
                     .sorted(Comparator.comparingLong(KeyStore.Key::olderBytes).reversed())
                     .limit(KEYS_NAMED)
                     .filter(key -> key.olderBytes() > 0)
-                    .map(key -> KeyFormat.text(key.name()) + " (" + FileSize.of(key.olderBytes()) + ")")
+                    .map(key -> KeyFormat.text(key.name()) + " (" + FileSize.format(key.olderBytes()) + ")")
                     .collect(Collectors.joining(", "));
             return List.of(
-                    "old revisions of these keys take another " + FileSize.of(bytes) + ", most of it: " + most,
+                    "old revisions of these keys take another " + FileSize.format(bytes) + ", most of it: " + most,
                     "  to free it: etcdctl compact " + read.revision()
                             + " (or less, if clients still read older ones), then etcd-agentctl defragment --cluster");
         }
@@ -267,7 +267,8 @@ final class DbCommand {
 
         private static List<String> lines(KeyStore.Info info) {
             List<String> lines = new ArrayList<>();
-            lines.add(info.file() + ", " + FileSize.of(info.fileBytes()) + (info.inUse() ? ", in use by etcd" : ""));
+            lines.add(
+                    info.file() + ", " + FileSize.format(info.fileBytes()) + (info.inUse() ? ", in use by etcd" : ""));
             lines.add("  revision        " + info.revision());
             lines.add("  compacted       "
                     + (info.compacted() == 0 ? "never" : "before " + info.compacted())
@@ -286,11 +287,11 @@ final class DbCommand {
             lines.add("  leases          " + info.leases()
                     + (info.leaseBytes() == 0
                             ? ""
-                            : ", in " + FileSize.of(info.leaseBytes()) + " ("
+                            : ", in " + FileSize.format(info.leaseBytes()) + " ("
                                     + 100 * info.leaseBytes() / info.fileBytes() + "% of the file)"));
             lines.add("  alarms          " + (info.alarms().isEmpty() ? "none" : String.join(", ", info.alarms())));
             lines.add("  pages           " + info.pageSize() + " bytes each, used up to "
-                    + FileSize.of(info.usedBytes()));
+                    + FileSize.format(info.usedBytes()));
             return lines;
         }
     }

@@ -24,7 +24,7 @@ final class DiagnoseCommand implements Subcommand {
     public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandFailure {
         DiagnosisReport report = ctl.agent().diagnosis();
         ctl.print(report, DiagnoseCommand::lines);
-        return report.well() && report.findings().isEmpty() ? ExitCode.DONE : ExitCode.FAILED;
+        return report.healthy() && report.findings().isEmpty() ? ExitCode.DONE : ExitCode.FAILED;
     }
 
     private static List<String> lines(DiagnosisReport report) {
@@ -33,10 +33,10 @@ final class DiagnoseCommand implements Subcommand {
         if (findings.isEmpty()) {
             String who = member(report.memberName(), report.memberId()) + " on " + report.host();
             lines.add(
-                    report.well()
+                    report.healthy()
                             ? Colour.GOOD.of("nothing is wrong with " + who)
                             : Colour.BAD.of("something is wrong with " + who + ", but the cause is unknown"));
-            lines.add("  " + report.standing());
+            lines.add("  " + report.summary());
         }
         for (int i = 0; i < findings.size(); i++) {
             if (i > 0) {
@@ -49,14 +49,14 @@ final class DiagnoseCommand implements Subcommand {
             lines.add(Colour.FAINT.of("ruled out: ") + ruledOut.id() + ". " + ruledOut.reason());
             lines.add("  log line:   " + ruledOut.line());
         }
-        for (String unseen : report.unseen()) {
+        for (String unseen : report.skippedChecks()) {
             lines.add("");
             lines.add(Colour.WARN.of("could not be checked: ") + unseen);
         }
-        if (!report.well() && findings.isEmpty()) {
+        if (!report.healthy() && findings.isEmpty()) {
             lines.add("");
-            lines.add(report.lastLines().isEmpty() ? "etcd logged nothing" : "last lines of the etcd log:");
-            report.lastLines().forEach(line -> lines.add("  " + line));
+            lines.add(report.logTail().isEmpty() ? "etcd logged nothing" : "last lines of the etcd log:");
+            report.logTail().forEach(line -> lines.add("  " + line));
         }
         return lines;
     }
@@ -68,13 +68,13 @@ final class DiagnoseCommand implements Subcommand {
             lines.add("  log line:   " + evidence);
         }
         finding.reasons().forEach(reason -> lines.add("  because:    " + reason));
-        finding.next().forEach(step -> lines.add("  next:       " + step));
+        finding.nextSteps().forEach(step -> lines.add("  next:       " + step));
         lines.add("  caution:    " + finding.avoid());
         lines.add("  recover:    "
                 + switch (finding.recovery()) {
-                    case MENDS -> "fixes this, by replacing the member";
-                    case DOES_NOT_HELP -> "does not fix this";
-                    case HUMAN -> "may or may not fix this; you have to decide";
+                    case RECOMMENDED -> "fixes this, by replacing the member";
+                    case NOT_RECOMMENDED -> "does not fix this";
+                    case OPERATOR_DECISION -> "may or may not fix this; you have to decide";
                 });
     }
 }

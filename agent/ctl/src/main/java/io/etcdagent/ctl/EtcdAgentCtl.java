@@ -4,7 +4,7 @@ import io.etcdagent.ctl.terminal.Terminal;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.client.AgentClient;
 import io.etcdagent.protocol.client.AgentException;
-import io.etcdagent.protocol.client.AgentProblem;
+import io.etcdagent.protocol.client.AgentProblemException;
 import io.etcdagent.protocol.json.Messages;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -128,12 +128,12 @@ final class EtcdAgentCtl {
      * Asks the agent to do something.
      *
      * @throws CommandFailure if the agent refuses because something else is in the way. A refusal by gates stays an
-     *     {@link AgentProblem}, so that {@link Main} can list them
+     *     {@link AgentProblemException}, so that {@link Main} can list them
      */
     <T> T request(Request<T> request) throws AgentException, CommandFailure {
         try {
             return request.to(agent());
-        } catch (AgentProblem problem) {
+        } catch (AgentProblemException problem) {
             if (problem.problem().status() == CONFLICT && problem.gates().isEmpty()) {
                 throw new CommandFailure(ExitCode.REFUSED, String.valueOf(problem.getMessage()));
             }
@@ -167,13 +167,13 @@ final class EtcdAgentCtl {
 
     /** Prints an answer, as lines for people or as JSON. */
     <T extends Record> ExitCode print(T answer, Function<T, List<String>> lines) {
-        terminal.print(json() ? Messages.pretty(answer).lines().toList() : lines.apply(answer));
+        terminal.print(json() ? Messages.toPrettyJson(answer).lines().toList() : lines.apply(answer));
         return ExitCode.DONE;
     }
 
     /** An answer on one line, for programs that read many of them. */
     String compact(Record answer) {
-        return Messages.compact(answer);
+        return Messages.toJson(answer);
     }
 
     /**

@@ -4,9 +4,9 @@ import static io.etcdagent.ctl.terminal.Text.duration;
 
 import io.etcdagent.ctl.terminal.Terminal;
 import io.etcdagent.protocol.client.AgentException;
-import io.etcdagent.protocol.client.AgentProblem;
-import io.etcdagent.protocol.client.AgentUnreachable;
-import io.etcdagent.protocol.client.AgentUnreachable.Reason;
+import io.etcdagent.protocol.client.AgentProblemException;
+import io.etcdagent.protocol.client.AgentUnreachableException;
+import io.etcdagent.protocol.client.AgentUnreachableException.Reason;
 import io.etcdagent.protocol.client.EventStream;
 import java.time.Duration;
 import java.util.Optional;
@@ -93,12 +93,12 @@ final class EventFollower<T extends Record> {
                     return event;
                 }
             }
-        } catch (AgentUnreachable e) {
-            if (e.reason() == Reason.DENIED) {
+        } catch (AgentUnreachableException e) {
+            if (e.reason() == Reason.PERMISSION_DENIED) {
                 throw e;
             }
             why = String.valueOf(e.getMessage());
-        } catch (AgentProblem e) {
+        } catch (AgentProblemException e) {
             int status = e.problem().status();
             if (lost.isPresent() && status == NOT_FOUND) {
                 throw lostTrack("the agent was restarted and no longer reports on this operation");

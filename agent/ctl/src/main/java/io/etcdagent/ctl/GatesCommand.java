@@ -24,14 +24,14 @@ final class GatesCommand implements Subcommand {
     public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandFailure {
         GatesReport report = ctl.agent().gates();
         ctl.print(report, GatesCommand::lines);
-        return report.open() ? ExitCode.DONE : ExitCode.REFUSED;
+        return report.passed() ? ExitCode.DONE : ExitCode.REFUSED;
     }
 
     private static List<String> lines(GatesReport report) {
-        List<String> lines = new ArrayList<>(all(report.stop()));
+        List<String> lines = new ArrayList<>(all(report.gates()));
         String member = member(report.memberName(), report.memberId());
         lines.add(
-                report.open()
+                report.passed()
                         ? Colour.GOOD.of(member + " can be restarted now")
                         : Colour.BAD.of(member + " cannot be restarted now"));
         return lines;

@@ -13,7 +13,7 @@ import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.HealthReport.CheckState;
 import io.etcdagent.protocol.HealthReport.CheckView;
 import io.etcdagent.protocol.HealthReport.ClusterHealth;
-import io.etcdagent.protocol.HealthReport.ForeignChange;
+import io.etcdagent.protocol.HealthReport.ExternalChange;
 import io.etcdagent.protocol.HealthReport.MemberHealth;
 import io.etcdagent.protocol.HealthReport.MemberVerdict;
 import io.etcdagent.protocol.HealthReport.NodeHealth;
@@ -123,11 +123,11 @@ final class HealthCommands {
             OperationView operation = view.operation();
             if (operation != null) {
                 lines.add("operation " + operation.id() + " (" + OperationCommands.what(operation) + ") is "
-                        + operation.state().word() + ", phase "
-                        + operation.phase().word() + said(": ", operation.message()));
+                        + operation.state().wireName() + ", phase "
+                        + operation.phase().wireName() + said(": ", operation.message()));
             }
             lines.addAll(onPurpose(view.disruption(), view.rollout()));
-            String coordination = view.coordination();
+            String coordination = view.coordinationWarning();
             if (coordination != null && !coordination.isEmpty()) {
                 lines.add(Colour.WARN.of("warning: ") + coordination);
             }
@@ -162,7 +162,7 @@ final class HealthCommands {
     private static Verdict serviceVerdict(HealthReport report) {
         return report.verdict() == Verdict.HEALTHY
                 ? Verdict.HEALTHY
-                : report.cluster().verdict().worse(Verdict.DEGRADED);
+                : report.cluster().verdict().worst(Verdict.DEGRADED);
     }
 
     /** The verdicts on the cluster and on this node, the worse one first. A reason that both have is printed once. */
@@ -188,9 +188,9 @@ final class HealthCommands {
         String who = "member " + member(node.memberName(), id == null ? "unknown ID" : id) + " on " + node.host();
         List<String> lines = verdict(who, node.verdict(), node.reasons(), printed);
         lines.add(unit(node.unit()));
-        ForeignChange foreign = node.foreign();
+        ExternalChange foreign = node.externalChange();
         if (foreign != null) {
-            lines.add(Colour.WARN.of("note:") + ' ' + foreign.message() + " (seen " + foreign.at() + ')');
+            lines.add(Colour.WARN.of("note:") + ' ' + foreign.message() + " (seen " + foreign.detectedAt() + ')');
         }
         if (node.verdict() != Verdict.HEALTHY && !node.stale()) {
             lines.add("next, on " + node.host() + ": etcd-agentctl diagnose");
@@ -205,7 +205,7 @@ final class HealthCommands {
             case UNAVAILABLE -> Colour.BAD;
         };
         List<String> lines = new ArrayList<>();
-        lines.add(what + " is " + colour.of(verdict.word()));
+        lines.add(what + " is " + colour.of(verdict.wireName()));
         for (String reason : reasons) {
             if (printed.isEmpty()) {
                 // The worst finding belongs in the first line.
@@ -250,13 +250,13 @@ final class HealthCommands {
             table.row(
                     member.id(),
                     orDash(member.name()),
-                    colour(member.verdict()).of(member.verdict().word()),
+                    colour(member.verdict()).of(member.verdict().wireName()),
                     member.leader() ? "leader" : member.learner() ? "learner" : "voter",
                     orDash(member.version()),
                     member.raftIndex() == 0 ? "-" : Long.toUnsignedString(member.raftIndex()),
                     member.raftAppliedIndex() == 0 ? "-" : Long.toUnsignedString(member.raftAppliedIndex()),
-                    member.dbSize() == 0 ? "-" : FileSize.of(member.dbSize()),
-                    member.dbSizeInUse() == 0 ? "-" : FileSize.of(member.dbSizeInUse()),
+                    member.dbSize() == 0 ? "-" : FileSize.format(member.dbSize()),
+                    member.dbSizeInUse() == 0 ? "-" : FileSize.format(member.dbSizeInUse()),
                     endpoint == null ? "-" : endpoint);
         }
         List<String> lines = new ArrayList<>(table.lines());
@@ -284,7 +284,7 @@ final class HealthCommands {
     /** The checks, without those whose finding is one of the reasons. */
     private static List<CheckView> notAmongReasons(HealthReport report) {
         return report.checks().stream()
-                .filter(check -> !report.node().reasons().contains(check.found()))
+                .filter(check -> !report.node().reasons().contains(check.message()))
                 .toList();
     }
 
@@ -313,7 +313,7 @@ final class HealthCommands {
             lines.addAll(check(check));
             Double threshold = check.threshold();
             String from = threshold == null ? "" : "threshold " + amount(threshold, check.unit()) + ": ";
-            lines.add("      " + Colour.FAINT.of(from + check.reason()));
+            lines.add("      " + Colour.FAINT.of(from + check.rationale()));
         }
         return lines;
     }
@@ -326,8 +326,8 @@ final class HealthCommands {
             case UNKNOWN -> Colour.FAINT;
         };
         String found = "  "
-                + colour.of(String.format(Locale.ROOT, "%-8s", check.state().word())) + ' '
-                + Colour.STRONG.of(check.id()) + ": " + check.found();
+                + colour.of(String.format(Locale.ROOT, "%-8s", check.state().wireName())) + ' '
+                + Colour.STRONG.of(check.id()) + ": " + check.message();
         String remedy = check.remedy();
         return remedy == null ? List.of(found) : List.of(found, "      next: " + remedy);
     }
@@ -379,7 +379,7 @@ final class HealthCommands {
                 }
             }
         }
-        lines.add("cluster is " + serviceVerdict(report).word());
+        lines.add("cluster is " + serviceVerdict(report).wireName());
         return lines;
     }
 }

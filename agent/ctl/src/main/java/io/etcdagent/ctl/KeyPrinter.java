@@ -146,8 +146,8 @@ final class KeyPrinter {
                 keys[0] += view.keys();
                 table.row(
                         view.keys(),
-                        FileSize.of(view.bytes()),
-                        view.newestRevision() == 0 ? "" : view.newestRevision(),
+                        FileSize.format(view.bytes()),
+                        view.maxModRevision() == 0 ? "" : view.maxModRevision(),
                         ". ".repeat(view.depth()) + name(view));
             }
         });
@@ -163,7 +163,7 @@ final class KeyPrinter {
     private static String name(TableView table) {
         String prefix = text(table.prefix());
         String name = table.depth() == 0 && prefix.isEmpty() ? "(all keys)" : prefix;
-        return table.folded() == null ? name : table.folded() + " smaller prefixes in " + name;
+        return table.mergedTables() == null ? name : table.mergedTables() + " smaller prefixes in " + name;
     }
 
     /** Prints the first leases with their keys, one on each line, and counts all of them. */
@@ -217,7 +217,7 @@ final class KeyPrinter {
     private static String keys(LeaseView lease) {
         List<String> keys = lease.keys();
         if (keys == null) {
-            return "(" + lease.trouble() + ")";
+            return "(" + lease.error() + ")";
         }
         int more = Math.max(0, keys.size() - LEASE_KEYS_SHOWN);
         return keys.stream().limit(LEASE_KEYS_SHOWN).map(KeyPrinter::text).collect(Collectors.joining(" "))
@@ -240,7 +240,7 @@ final class KeyPrinter {
             }
             boolean any = false;
             InspectLine line = source.lines().next();
-            while (line.end() == null && line.problem() == null) {
+            while (line.trailer() == null && line.problem() == null) {
                 any = true;
                 printer.accept(line);
                 ctl.flushSoon();

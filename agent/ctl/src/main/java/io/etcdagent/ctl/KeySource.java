@@ -1,8 +1,8 @@
 package io.etcdagent.ctl;
 
 import io.etcdagent.protocol.InspectLine;
-import io.etcdagent.protocol.InspectLine.InspectEnd;
-import io.etcdagent.protocol.InspectLine.InspectHead;
+import io.etcdagent.protocol.InspectLine.InspectHeader;
+import io.etcdagent.protocol.InspectLine.InspectTrailer;
 import io.etcdagent.protocol.Problem;
 import io.etcdagent.protocol.client.AgentException;
 import io.etcdagent.protocol.client.DataStream;
@@ -16,7 +16,7 @@ import java.util.stream.Stream;
  * @param remark a message for the operator; it is printed apart from the data, which may be redirected
  * @param end closes the source
  */
-record KeySource(InspectHead head, Optional<String> remark, Lines lines, Runnable end) implements AutoCloseable {
+record KeySource(InspectHeader head, Optional<String> remark, Lines lines, Runnable end) implements AutoCloseable {
 
     @FunctionalInterface
     interface Lines {
@@ -26,7 +26,7 @@ record KeySource(InspectHead head, Optional<String> remark, Lines lines, Runnabl
     }
 
     static KeySource ofAgent(DataStream answer) {
-        InspectHead head = answer.head();
+        InspectHeader head = answer.header();
         Optional<String> stale = head.stale()
                 ? Optional.of("STALE: this is the data of member " + head.memberId()
                         + (head.revision() == 0 ? "" : " at revision " + head.revision())
@@ -46,14 +46,14 @@ record KeySource(InspectHead head, Optional<String> remark, Lines lines, Runnabl
         long[] count = {0};
         // The file does not say which of its members it belongs to.
         return new KeySource(
-                new InspectHead("", "", revision, true),
+                new InspectHeader("", "", revision, true),
                 inUse ? Optional.of(live) : Optional.empty(),
                 () -> {
                     if (rest.hasNext()) {
                         count[0]++;
                         return rest.next();
                     }
-                    return damage.map(InspectLine::of).orElseGet(() -> InspectLine.of(new InspectEnd(count[0])));
+                    return damage.map(InspectLine::of).orElseGet(() -> InspectLine.of(new InspectTrailer(count[0])));
                 },
                 () -> {});
     }

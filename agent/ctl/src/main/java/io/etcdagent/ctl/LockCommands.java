@@ -156,15 +156,15 @@ final class LockCommands {
      */
     static List<String> disruption(DisruptionView record) {
         String standing = switch (record.kind()) {
-            case STOP -> record.phase() == Phase.BETWEEN ? "is down on purpose" : "may be down on purpose";
+            case STOP -> record.phase() == Phase.HOOK ? "is down on purpose" : "may be down on purpose";
             case RESTART, START, REBOOT_LOCK -> "may be down on purpose";
             case RECOVER, REBUILD -> "is being replaced";
             case DEFRAGMENT, CLEAR_ALARM -> "is being defragmented and may not answer";
         };
         List<String> lines = new ArrayList<>();
         lines.add(Colour.WARN.of(member(record.memberName(), record.memberId())) + " on " + record.host() + ' '
-                + standing + ": " + record.kind().word() + ", phase "
-                + record.phase().word() + ", since "
+                + standing + ": " + record.kind().wireName() + ", phase "
+                + record.phase().wireName() + ", since "
                 + record.since());
         lines.add("  operation " + record.operation() + ", requested by " + record.requestedBy()
                 + said(", reason: ", record.reason()) + ", token " + Long.toUnsignedString(record.token()));

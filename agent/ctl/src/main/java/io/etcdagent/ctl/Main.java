@@ -10,9 +10,9 @@ import io.etcdagent.ctl.HealthCommands.HealthCommand;
 import io.etcdagent.ctl.terminal.StandardOutput;
 import io.etcdagent.ctl.terminal.Terminal;
 import io.etcdagent.protocol.client.AgentException;
-import io.etcdagent.protocol.client.AgentProblem;
-import io.etcdagent.protocol.client.AgentProtocolError;
-import io.etcdagent.protocol.client.AgentUnreachable;
+import io.etcdagent.protocol.client.AgentProblemException;
+import io.etcdagent.protocol.client.AgentProtocolException;
+import io.etcdagent.protocol.client.AgentUnreachableException;
 import java.io.PrintWriter;
 import java.io.StringWriter;
 import java.nio.charset.StandardCharsets;
@@ -265,12 +265,12 @@ public final class Main {
     private ExitCode report(AgentException failure, Subcommand command) {
         say(failure.getMessage());
         ExitCode code = ExitCode.UNREACHABLE;
-        if (failure instanceof AgentUnreachable unreachable) {
+        if (failure instanceof AgentUnreachableException unreachable) {
             hint(unreachable.remedy());
-        } else if (failure instanceof AgentProtocolError) {
+        } else if (failure instanceof AgentProtocolException) {
             hint("Check that this is the agent's socket or address, and that etcd-agent has the same version as"
                     + " etcd-agentctl: etcd-agentctl --version");
-        } else if (failure instanceof AgentProblem problem) {
+        } else if (failure instanceof AgentProblemException problem) {
             GatesCommand.notOpen(problem.gates()).forEach(this::hint);
             ctl.retryHint(problem.gates()).ifPresent(this::hint);
             code = code(problem);
@@ -279,7 +279,7 @@ public final class Main {
         return code;
     }
 
-    private static ExitCode code(AgentProblem problem) {
+    private static ExitCode code(AgentProblemException problem) {
         if (!problem.gates().isEmpty()) {
             return ExitCode.REFUSED;
         }

@@ -15,7 +15,7 @@ import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.OperationView;
-import io.etcdagent.protocol.OperationView.BackendSpace;
+import io.etcdagent.protocol.OperationView.DbSizeChange;
 import io.etcdagent.protocol.OperationsView;
 import io.etcdagent.protocol.Phase;
 import io.etcdagent.protocol.RolloutKind;
@@ -108,7 +108,7 @@ final class OperationCommands {
         @Override
         public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandFailure, InterruptedException {
             return runOperation(
-                    ctl, request(OperationKind.RESTART).withBetween(step.name()).withSettleSeconds(settle.seconds()));
+                    ctl, request(OperationKind.RESTART).withHook(step.name()).withSettleSeconds(settle.seconds()));
         }
     }
 
@@ -177,7 +177,7 @@ final class OperationCommands {
          */
         private static Optional<DisruptionView> held(EtcdAgentCtl ctl) throws AgentException, CommandFailure {
             DisruptionView record = ctl.agent().lock().disruption();
-            if (record == null || !record.kind().lastsUntilStart() || record.phase() != Phase.BETWEEN) {
+            if (record == null || !record.kind().lastsUntilStart() || record.phase() != Phase.HOOK) {
                 return Optional.empty();
             }
             String operation = record.operation();
@@ -222,7 +222,7 @@ final class OperationCommands {
          * them.
          */
         private static void requireOthers(EtcdAgentCtl ctl) throws AgentException, CommandFailure {
-            for (GateView gate : ctl.agent().gates().stop()) {
+            for (GateView gate : ctl.agent().gates().gates()) {
                 if (gate.name().equals("others-healthy") && !gate.passed()) {
                     throw new CommandFailure(
                             ExitCode.REFUSED,
@@ -440,9 +440,9 @@ final class OperationCommands {
             for (OperationView operation : view.operations()) {
                 table.row(
                         operation.id(),
-                        operation.kind().word(),
-                        colour(operation.state()).of(operation.state().word()),
-                        operation.phase().word(),
+                        operation.kind().wireName(),
+                        colour(operation.state()).of(operation.state().wireName()),
+                        operation.phase().wireName(),
                         operation.startedAt(),
                         operation.requestedBy(),
                         operation.message());
@@ -476,7 +476,7 @@ final class OperationCommands {
         return switch (ended.state()) {
             case SUCCEEDED -> ExitCode.DONE;
             case REFUSED -> ExitCode.REFUSED;
-            case RUNNING, CANCELLED, FAILED -> ExitCode.FAILED;
+            case RUNNING, CANCELED, FAILED -> ExitCode.FAILED;
         };
     }
 
@@ -564,7 +564,7 @@ final class OperationCommands {
 
         private static String line(OperationEvent event) {
             String elapsed = duration(Duration.ofMillis(event.elapsedMillis()));
-            String phase = event.operation().phase().word();
+            String phase = event.operation().phase().wireName();
             return Colour.FAINT.of(" ".repeat(Math.max(0, 7 - elapsed.length())) + elapsed) + "  "
                     + Colour.STRONG.of(phase) + " ".repeat(Math.max(1, 10 - phase.length()))
                     + event.operation().message();
@@ -575,7 +575,7 @@ final class OperationCommands {
     private static List<String> result(OperationView operation) {
         List<String> lines = new ArrayList<>();
         lines.add(resultLine(operation));
-        BackendSpace space = operation.space();
+        DbSizeChange space = operation.dbSize();
         if (space != null) {
             lines.add(freed(space));
         }
@@ -597,7 +597,7 @@ final class OperationCommands {
                 switch (operation.state()) {
                     case SUCCEEDED -> "dry run: " + what(operation) + " is possible now" + nothing;
                     case REFUSED -> Colour.WARN.of("dry run: " + what(operation) + " is not possible now") + nothing;
-                    case RUNNING, CANCELLED, FAILED -> resultLine(operation);
+                    case RUNNING, CANCELED, FAILED -> resultLine(operation);
                 });
         return lines;
     }
@@ -608,7 +608,7 @@ final class OperationCommands {
             case RUNNING -> " is still running: ";
             case SUCCEEDED -> " succeeded: ";
             case REFUSED -> " was refused; ";
-            case CANCELLED -> ": ";
+            case CANCELED -> ": ";
             case FAILED -> " failed: ";
         };
         return colour(operation.state()).of(what(operation) + ending) + operation.message();
@@ -618,7 +618,7 @@ final class OperationCommands {
         return switch (state) {
             case RUNNING -> Colour.PLAIN;
             case SUCCEEDED -> Colour.GOOD;
-            case REFUSED, CANCELLED -> Colour.WARN;
+            case REFUSED, CANCELED -> Colour.WARN;
             case FAILED -> Colour.BAD;
         };
     }
@@ -626,7 +626,7 @@ final class OperationCommands {
     /** For example {@code restart of etcd-1 (7c37f7dc10558fae)}. */
     static String what(OperationView operation) {
         String what = switch (operation.kind()) {
-            case RESTART, STOP, START -> operation.kind().word() + " of ";
+            case RESTART, STOP, START -> operation.kind().wireName() + " of ";
             case REBOOT_LOCK -> "reboot lock for ";
             case DEFRAGMENT -> "defragmentation of ";
             case RECOVER -> "recovery of ";
@@ -637,10 +637,10 @@ final class OperationCommands {
     }
 
     /** What a defragmentation freed, such as {@code freed 12.3 MiB (40.1 MiB -> 27.8 MiB)}. */
-    static String freed(BackendSpace space) {
+    static String freed(DbSizeChange space) {
         long bytes = space.bytesBefore() - space.bytesAfter();
         // A file without free pages may even come out a little larger.
-        return "freed " + (bytes > 0 ? FileSize.of(bytes) : "nothing") + " (" + FileSize.of(space.bytesBefore())
-                + " -> " + FileSize.of(space.bytesAfter()) + ')';
+        return "freed " + (bytes > 0 ? FileSize.format(bytes) : "nothing") + " (" + FileSize.format(space.bytesBefore())
+                + " -> " + FileSize.format(space.bytesAfter()) + ')';
     }
 }

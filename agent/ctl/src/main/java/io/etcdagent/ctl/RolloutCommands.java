@@ -317,7 +317,7 @@ final class RolloutCommands {
                 + (begun.state() == RolloutState.RUNNING ? "; to pause: etcd-agentctl rollout pause" : "");
         return new EventFollower<RolloutView>(
                         () -> agent.followRollout(EtcdAgentCtl.IDLE),
-                        rollout -> rollout.atRest() || !rollout.id().equals(begun.id()),
+                        rollout -> rollout.isIdle() || !rollout.id().equals(begun.id()),
                         notes,
                         EventFollower.PATIENCE)
                 .follow(ctl.terminal(), interruptNotice, watcher);

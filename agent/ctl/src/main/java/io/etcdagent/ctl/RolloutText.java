@@ -8,7 +8,7 @@ import io.etcdagent.ctl.terminal.Table;
 import io.etcdagent.ctl.terminal.Text;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.OperationRequest;
-import io.etcdagent.protocol.OperationView.BackendSpace;
+import io.etcdagent.protocol.OperationView.DbSizeChange;
 import io.etcdagent.protocol.Phase;
 import io.etcdagent.protocol.RolloutKind;
 import io.etcdagent.protocol.RolloutState;
@@ -61,7 +61,7 @@ final class RolloutText {
     static List<String> frame(RolloutView rollout, Instant now) {
         List<String> lines = new ArrayList<>();
         lines.add(headline(rollout));
-        if (!rollout.atRest()) {
+        if (!rollout.isIdle()) {
             lines.addAll(pause(rollout));
         }
         lines.addAll(members(rollout, now));
@@ -77,7 +77,7 @@ final class RolloutText {
         List<String> lines = new ArrayList<>();
         if (previous.isEmpty()) {
             lines.add(headline(rollout) + "; " + request(rollout));
-        } else if (!rollout.atRest() && !headline(previous.get()).equals(headline(rollout))) {
+        } else if (!rollout.isIdle() && !headline(previous.get()).equals(headline(rollout))) {
             lines.add(headline(rollout));
             lines.addAll(pause(rollout));
         }
@@ -117,9 +117,9 @@ final class RolloutText {
     private static String change(RolloutKind kind, RolloutMemberView member, Instant now) {
         boolean running = member.state() == RolloutMemberState.RUNNING;
         String did = switch (member.state()) {
-            case RUNNING -> kind.word() + "ing";
-            case SUCCEEDED -> kind.word() + "ed";
-            case PENDING, FAILED, SKIPPED -> member.state().word();
+            case RUNNING -> kind.wireName() + "ing";
+            case SUCCEEDED -> kind.wireName() + "ed";
+            case PENDING, FAILED, SKIPPED -> member.state().wireName();
         };
         String elapsed = running ? "" : elapsed(member, now);
         return mark(member.state()) + ' ' + label(member) + ": " + did
@@ -145,8 +145,8 @@ final class RolloutText {
         for (RolloutView rollout : history.rollouts()) {
             table.row(
                     rollout.id(),
-                    rollout.kind().word(),
-                    colour(rollout.state()).of(rollout.state().word()),
+                    rollout.kind().wireName(),
+                    colour(rollout.state()).of(rollout.state().wireName()),
                     progress(rollout),
                     rollout.requestedBy(),
                     rollout.createdAt(),
@@ -167,13 +167,13 @@ final class RolloutText {
 
     /** For example {@code 1 of 3 members restarted, 1 failed}. Skipped members are not included in the total. */
     private static String progress(RolloutView rollout) {
-        int failed = rollout.in(RolloutMemberState.FAILED).size();
-        int skipped = rollout.in(RolloutMemberState.SKIPPED).size();
+        int failed = rollout.membersInState(RolloutMemberState.FAILED).size();
+        int skipped = rollout.membersInState(RolloutMemberState.SKIPPED).size();
         int meant = rollout.members().size() - skipped;
         boolean ended = rollout.state() == RolloutState.FAILED || rollout.state() == RolloutState.ABORTED;
-        int left = ended ? rollout.in(RolloutMemberState.PENDING).size() : 0;
-        return rollout.in(RolloutMemberState.SUCCEEDED).size() + " of " + meant
-                + (meant == 1 ? " member " : " members ") + rollout.kind().word() + "ed"
+        int left = ended ? rollout.membersInState(RolloutMemberState.PENDING).size() : 0;
+        return rollout.membersInState(RolloutMemberState.SUCCEEDED).size() + " of " + meant
+                + (meant == 1 ? " member " : " members ") + rollout.kind().wireName() + "ed"
                 + (failed == 0 ? "" : ", " + failed + " failed")
                 + (skipped == 0 ? "" : ", " + skipped + " skipped")
                 + (left == 0 ? "" : ", " + left + " not attempted");
@@ -193,9 +193,9 @@ final class RolloutText {
 
     private static String words(RolloutState state) {
         return switch (state) {
-            case PLANNED, RUNNING, PAUSED -> "is " + state.word();
-            case SUCCEEDED, FAILED -> state.word();
-            case ABORTED -> "was " + state.word();
+            case PLANNED, RUNNING, PAUSED -> "is " + state.wireName();
+            case SUCCEEDED, FAILED -> state.wireName();
+            case ABORTED -> "was " + state.wireName();
         };
     }
 
@@ -210,13 +210,13 @@ final class RolloutText {
         return pause == null
                 ? List.of()
                 : List.of(
-                        "  " + Colour.WARN.of("paused") + " at " + pause.since() + " by " + pause.by(),
+                        "  " + Colour.WARN.of("paused") + " at " + pause.since() + " by " + pause.pausedBy(),
                         "  reason: " + (pause.reason().isEmpty() ? "not given" : pause.reason()));
     }
 
     /** Who requested it, when, and with which options. */
     private static String request(RolloutView rollout) {
-        String options = said(" --between ", rollout.between())
+        String options = said(" --between ", rollout.hook())
                 + said(" --if-version-older-than ", rollout.ifVersionOlderThan())
                 + (rollout.failureBudget() == 0 ? "" : " --failure-budget " + rollout.failureBudget());
         return "requested by " + rollout.requestedBy() + " at " + rollout.createdAt()
@@ -229,8 +229,8 @@ final class RolloutText {
         for (RolloutMemberView member : rollout.members()) {
             Phase phase = member.phase();
             String standing = phase != null && member.state() == RolloutMemberState.RUNNING
-                    ? phase.word()
-                    : member.state().word();
+                    ? phase.wireName()
+                    : member.state().wireName();
             table.row(
                     mark(member.state()),
                     member.name(),
@@ -257,7 +257,7 @@ final class RolloutText {
         if (member.state() != RolloutMemberState.SUCCEEDED) {
             return member.message();
         }
-        BackendSpace space = member.space();
+        DbSizeChange space = member.dbSize();
         return space == null ? "" : OperationCommands.freed(space);
     }
 
@@ -265,7 +265,7 @@ final class RolloutText {
     private static List<String> ending(RolloutView rollout) {
         List<String> lines = new ArrayList<>();
         rollout.notes().forEach(note -> lines.add("note: " + note));
-        for (RolloutMemberView member : rollout.in(RolloutMemberState.FAILED)) {
+        for (RolloutMemberView member : rollout.membersInState(RolloutMemberState.FAILED)) {
             lines.add(Colour.BAD.of(label(member) + " failed"));
             GatesCommand.notOpen(member.gates()).forEach(line -> lines.add("  " + line));
             if (!member.log().isEmpty()) {
@@ -278,7 +278,7 @@ final class RolloutText {
     }
 
     private static List<String> next(RolloutView rollout) {
-        List<RolloutMemberView> failed = rollout.in(RolloutMemberState.FAILED);
+        List<RolloutMemberView> failed = rollout.membersInState(RolloutMemberState.FAILED);
         return switch (rollout.state()) {
             case RUNNING ->
                 List.of("to watch: etcd-agentctl rollout watch", "to pause: etcd-agentctl rollout pause --reason TEXT");
@@ -289,7 +289,8 @@ final class RolloutText {
                         "to abort: etcd-agentctl rollout abort");
             case FAILED, ABORTED -> {
                 // Ids are safe in a shell, but a name may contain anything.
-                String left = Stream.concat(failed.stream(), rollout.in(RolloutMemberState.PENDING).stream())
+                String left = Stream.concat(
+                                failed.stream(), rollout.membersInState(RolloutMemberState.PENDING).stream())
                         .map(RolloutMemberView::id)
                         .collect(Collectors.joining(","));
                 yield left.isEmpty() || rollout.kind() != RolloutKind.RESTART
@@ -303,14 +304,14 @@ final class RolloutText {
     /** The same rolling restart for other members. */
     private static FollowUpCommand repeat(RolloutView rollout, String members) {
         FollowUpCommand command = new FollowUpCommand("etcd-agentctl rolling-restart").option("--members", members);
-        if (!OperationRequest.reboots(rollout.between())) {
-            command.option("--between", rollout.between());
-        } else if (OperationRequest.REBOOT.equals(rollout.between())) {
+        if (!OperationRequest.isRebootHook(rollout.hook())) {
+            command.option("--between", rollout.hook());
+        } else if (OperationRequest.REBOOT.equals(rollout.hook())) {
             command.flag("--reboot");
         } else {
             command.flag("--reboot").flag("--if-required");
         }
-        if (rollout.settleMillis() != OperationRequest.settle(null).toMillis()) {
+        if (rollout.settleMillis() != OperationRequest.settleTime(null).toMillis()) {
             command.option(
                     "--settle",
                     BigDecimal.valueOf(rollout.settleMillis(), 3)

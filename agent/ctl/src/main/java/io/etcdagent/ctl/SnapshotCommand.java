@@ -6,7 +6,7 @@ import io.etcdagent.ctl.terminal.Terminal;
 import io.etcdagent.protocol.FileSize;
 import io.etcdagent.protocol.SavedSnapshot;
 import io.etcdagent.protocol.client.AgentException;
-import io.etcdagent.protocol.client.AgentProblem;
+import io.etcdagent.protocol.client.AgentProblemException;
 import io.etcdagent.protocol.client.Download;
 import java.io.IOException;
 import java.nio.file.Path;
@@ -54,7 +54,7 @@ final class SnapshotCommand implements Subcommand {
         target.refuseIfTaken();
         SavedSnapshot saved;
         try (Download download = ctl.agent().snapshot(from, EtcdAgentCtl.IDLE)) {
-            saved = target.save(download, got -> showProgress(ctl.terminal(), got, download.bytes()));
+            saved = target.save(download, got -> showProgress(ctl.terminal(), got, download.contentLength()));
         } catch (IOException failure) {
             throw new CommandFailure(ExitCode.FAILED, "no snapshot was saved: " + failure.getMessage());
         } finally {
@@ -65,7 +65,7 @@ final class SnapshotCommand implements Subcommand {
         return ctl.print(
                 saved,
                 done -> List.of(
-                        "saved " + done.file() + ": " + FileSize.of(done.bytes()) + ", verified",
+                        "saved " + done.file() + ": " + FileSize.format(done.bytes()) + ", verified",
                         "sha256 " + done.sha256()));
     }
 
@@ -85,15 +85,17 @@ final class SnapshotCommand implements Subcommand {
             shownAt = System.nanoTime();
             progressShown = true;
             terminal.err()
-                    .print(CLEAR_LINE + FileSize.of(got) + " of " + FileSize.of(total) + ", " + got * 100 / total
-                            + " %");
+                    .print(CLEAR_LINE + FileSize.format(got) + " of " + FileSize.format(total) + ", "
+                            + got * 100 / total + " %");
             terminal.err().flush();
         }
     }
 
     @Override
     public Optional<String> next(AgentException end) {
-        return end instanceof AgentProblem problem && problem.kind() == AgentProblem.Kind.UNAVAILABLE && from.isEmpty()
+        return end instanceof AgentProblemException problem
+                        && problem.kind() == AgentProblemException.Kind.UNAVAILABLE
+                        && from.isEmpty()
                 ? Optional.of("to save the data of another member: etcd-agentctl snapshot --from MEMBER FILE")
                 : Optional.empty();
     }

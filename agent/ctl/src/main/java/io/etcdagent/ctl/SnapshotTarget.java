@@ -73,7 +73,7 @@ final class SnapshotTarget {
      * @throws IOException if the file cannot be written, or the snapshot is damaged
      */
     SavedSnapshot save(Download download, LongConsumer progress) throws AgentException, IOException {
-        long bytes = download.bytes();
+        long bytes = download.contentLength();
         // The backend file is a whole number of pages.
         if (bytes <= SnapshotChecksum.BYTES || bytes % SMALLEST_PAGE != SnapshotChecksum.BYTES) {
             throw new IOException("it has " + bytes + " bytes, which is not a complete snapshot");
@@ -102,7 +102,7 @@ final class SnapshotTarget {
     /** Returns the SHA-256 of all that was written, in hexadecimal. */
     private static String write(Download download, Path part, LongConsumer progress)
             throws AgentException, IOException {
-        SnapshotChecksum checksum = new SnapshotChecksum(download.bytes() - SnapshotChecksum.BYTES);
+        SnapshotChecksum checksum = new SnapshotChecksum(download.contentLength() - SnapshotChecksum.BYTES);
         long got = 0;
         byte[] piece = new byte[PIECE];
         try (FileOutputStream out = new FileOutputStream(part.toFile())) {

@@ -8,7 +8,7 @@ import io.etcdagent.protocol.InspectLine.EventKind;
 import io.etcdagent.protocol.InspectLine.EventView;
 import io.etcdagent.protocol.InspectLine.KeyView;
 import io.etcdagent.protocol.client.AgentException;
-import io.etcdagent.protocol.client.AgentProblem;
+import io.etcdagent.protocol.client.AgentProblemException;
 import io.etcdagent.protocol.client.DataQuery;
 import io.etcdagent.protocol.client.DataStream;
 import java.util.Arrays;
@@ -49,11 +49,11 @@ final class WatchCommand implements Subcommand {
 
     @Override
     public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandFailure {
-        DataQuery all = DataQuery.everything().prefix(DataCommands.typed(prefix));
+        DataQuery all = DataQuery.all().prefix(DataCommands.typed(prefix));
         DataQuery query = revision == null ? all : all.revision(revision);
         try (DataStream events = ctl.agent().watch(query, EtcdAgentCtl.IDLE)) {
-            next = revision == null ? events.head().revision() + 1 : revision;
-            InspectLine line = InspectLine.of(events.head());
+            next = revision == null ? events.header().revision() + 1 : revision;
+            InspectLine line = InspectLine.of(events.header());
             while (true) {
                 EventView event = line.event();
                 if (ctl.json()) {
@@ -65,7 +65,7 @@ final class WatchCommand implements Subcommand {
                 if (event != null) {
                     next = event.key().modRevision();
                 }
-                if (line.end() != null) {
+                if (line.trailer() != null) {
                     return ExitCode.DONE;
                 }
                 line = events.next();
@@ -99,7 +99,8 @@ final class WatchCommand implements Subcommand {
      */
     @Override
     public Optional<String> next(AgentException end) {
-        boolean gone = end instanceof AgentProblem problem && problem.kind() == AgentProblem.Kind.COMPACTED;
+        boolean gone =
+                end instanceof AgentProblemException problem && problem.kind() == AgentProblemException.Kind.COMPACTED;
         String word = PLAIN.matcher(prefix).matches() ? prefix : "'" + prefix.replace("'", "'\\''") + "'";
         if (gone) {
             return Optional.of("to watch from now on: etcd-agentctl watch " + word);

@@ -18,14 +18,14 @@ import static io.etcdagent.ctl.Scene.conflict;
 import static io.etcdagent.ctl.Scene.mistakes;
 import static io.etcdagent.ctl.Scene.problem;
 import static io.etcdagent.ctl.Scene.scene;
-import static io.etcdagent.protocol.OperationState.CANCELLED;
+import static io.etcdagent.protocol.OperationState.CANCELED;
 import static io.etcdagent.protocol.OperationState.FAILED;
 import static io.etcdagent.protocol.OperationState.RUNNING;
 import static io.etcdagent.protocol.OperationState.SUCCEEDED;
-import static io.etcdagent.protocol.Phase.BETWEEN;
 import static io.etcdagent.protocol.Phase.CHECK;
-import static io.etcdagent.protocol.Phase.CLEAR;
+import static io.etcdagent.protocol.Phase.CLEANUP;
 import static io.etcdagent.protocol.Phase.DEFRAGMENT;
+import static io.etcdagent.protocol.Phase.HOOK;
 import static io.etcdagent.protocol.Phase.MOVE_ASIDE;
 import static io.etcdagent.protocol.Phase.QUEUE;
 import static io.etcdagent.protocol.Phase.REMOVE;
@@ -43,7 +43,7 @@ import io.etcdagent.protocol.AlarmsView.AlarmView;
 import io.etcdagent.protocol.BackupsView;
 import io.etcdagent.protocol.BackupsView.BackupTask;
 import io.etcdagent.protocol.BackupsView.BackupView;
-import io.etcdagent.protocol.BackupsView.NewestBackup;
+import io.etcdagent.protocol.BackupsView.LatestBackup;
 import io.etcdagent.protocol.DiagnosisReport;
 import io.etcdagent.protocol.DiagnosisReport.FindingView;
 import io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice;
@@ -136,7 +136,7 @@ final class ClusterScenes {
                 KEPT_DOWN,
                 Samples.paused(
                         new RolloutPause("uid 0 (pid 99) on host2", "the pager went off", Samples.ENDED),
-                        Samples.member(1, RolloutMemberState.SUCCEEDED, CLEAR, ""),
+                        Samples.member(1, RolloutMemberState.SUCCEEDED, CLEANUP, ""),
                         Samples.member(2, RolloutMemberState.FAILED, Phase.START, "etcd did not start"),
                         Samples.member(3, RolloutMemberState.PENDING, null, ""))));
         Script checks = json(new HealthReport(
@@ -206,7 +206,7 @@ final class ClusterScenes {
                 scene("operations", json(new OperationsView(List.of()))),
                 scene(
                         "cancel op-7",
-                        json(Samples.operation(CANCELLED, QUEUE, "cancelled on request; nothing was stopped"))),
+                        json(Samples.operation(CANCELED, QUEUE, "cancelled on request; nothing was stopped"))),
                 scene("cancel op-7", conflict("etcd has already been stopped")),
                 scene("cancel", REFUSED));
     }
@@ -219,7 +219,7 @@ final class ClusterScenes {
                 List.of("Its log ends before an entry that it had confirmed."),
                 List.of("etcd-agentctl recover --dry-run"),
                 "Never use --force-new-cluster.",
-                RecoveryAdvice.MENDS);
+                RecoveryAdvice.RECOMMENDED);
         return Stream.of(
                 scene("diagnose", diagnosis(false, List.of(found), List.of("line"))),
                 scene("diagnose", diagnosis(true, List.of(), List.of())),
@@ -305,7 +305,7 @@ final class ClusterScenes {
         OperationEvent queued = restart.event(1, RUNNING, QUEUE, "waiting for the restart lock");
         OperationEvent again = restart.event(2, RUNNING, QUEUE, "waiting for the restart lock");
         OperationEvent stops = restart.event(3, RUNNING, STOP, "stopping etcd");
-        OperationEvent done = restart.event(60, SUCCEEDED, CLEAR, "all gates passed");
+        OperationEvent done = restart.event(60, SUCCEEDED, CLEANUP, "all gates passed");
         Script needless = restart.ended(SUCCEEDED, QUEUE, "this host needs no reboot; nothing was stopped");
         return Stream.concat(
                 Stream.of(
@@ -329,7 +329,7 @@ final class ClusterScenes {
                         scene(
                                 "restart",
                                 begun,
-                                restart.ended(CANCELLED, QUEUE, "cancelled on request; nothing was stopped")),
+                                restart.ended(CANCELED, QUEUE, "cancelled on request; nothing was stopped")),
                         scene("restart --dry-run", restart.answered(SUCCEEDED, CHECK, "", OPEN)),
                         scene(
                                 "restart --dry-run",
@@ -356,8 +356,7 @@ final class ClusterScenes {
                         scene(
                                 "stop",
                                 stop.begun(),
-                                stop.ended(
-                                        SUCCEEDED, BETWEEN, "etcd is down and stays down until it is started again")),
+                                stop.ended(SUCCEEDED, HOOK, "etcd is down and stays down until it is started again")),
                         scene(
                                 "stop",
                                 stop.begun(),
@@ -377,7 +376,7 @@ final class ClusterScenes {
                         scene(
                                 "start --settle 30s --override settled --reason 'in a hurry'",
                                 start.begun(),
-                                start.ended(SUCCEEDED, CLEAR, "all gates passed")),
+                                start.ended(SUCCEEDED, CLEANUP, "all gates passed")),
                         scene(
                                 "start",
                                 start.begun(),
@@ -399,16 +398,16 @@ final class ClusterScenes {
         Operation start = new Operation(OperationKind.START);
         Script held = held(OperationKind.REBOOT_LOCK);
         Script own =
-                json(new OperationsView(List.of(Samples.operation(OperationKind.REBOOT_LOCK, SUCCEEDED, BETWEEN, ""))));
+                json(new OperationsView(List.of(Samples.operation(OperationKind.REBOOT_LOCK, SUCCEEDED, HOOK, ""))));
         Script failed =
-                json(new OperationsView(List.of(Samples.operation(OperationKind.REBOOT_LOCK, FAILED, BETWEEN, ""))));
+                json(new OperationsView(List.of(Samples.operation(OperationKind.REBOOT_LOCK, FAILED, HOOK, ""))));
         return Stream.concat(
                 Stream.of(
                         scene(
                                 "reboot-lock acquire --reason 'new kernel'",
                                 json(FREE),
                                 lock.begun(),
-                                lock.ended(SUCCEEDED, BETWEEN, "you can reboot the host now")),
+                                lock.ended(SUCCEEDED, HOOK, "you can reboot the host now")),
                         scene(
                                 "reboot-lock acquire",
                                 held,
@@ -429,7 +428,7 @@ final class ClusterScenes {
                                 held,
                                 own,
                                 start.begun(),
-                                start.ended(SUCCEEDED, CLEAR, "all gates passed")),
+                                start.ended(SUCCEEDED, CLEANUP, "all gates passed")),
                         scene("reboot-lock release", held(OperationKind.STOP), own)),
                 mistakes("reboot-lock steal", "reboot-lock release --dry-run"));
     }
@@ -439,16 +438,7 @@ final class ClusterScenes {
                 null,
                 List.of(),
                 new DisruptionView(
-                        "op-7",
-                        kind,
-                        ID_1,
-                        "etcd-1",
-                        "host1",
-                        BETWEEN,
-                        "new kernel",
-                        "uid 0 (pid 99)",
-                        STARTED,
-                        4500)));
+                        "op-7", kind, ID_1, "etcd-1", "host1", HOOK, "new kernel", "uid 0 (pid 99)", STARTED, 4500)));
     }
 
     private static Stream<Scene> defragment() {
@@ -477,9 +467,9 @@ final class ClusterScenes {
         Script plan = lines(
                 removes,
                 recover.event(2, RUNNING, MOVE_ASIDE, "would move its data aside"),
-                recover.event(3, SUCCEEDED, CLEAR, "dry run: all gates are open", dead));
-        Script shut = lines(removes, recover.event(2, OperationState.REFUSED, CLEAR, BLOCKED, dead, SHUT, SOFT));
-        Script done = recover.ended(SUCCEEDED, CLEAR, "etcd-1 is healthy; the old data is kept");
+                recover.event(3, SUCCEEDED, CLEANUP, "dry run: all gates are open", dead));
+        Script shut = lines(removes, recover.event(2, OperationState.REFUSED, CLEANUP, BLOCKED, dead, SHUT, SOFT));
+        Script done = recover.ended(SUCCEEDED, CLEANUP, "etcd-1 is healthy; the old data is kept");
         return Stream.of(
                 scene("recover --dry-run", begun, plan),
                 scene("recover --dry-run", begun, shut),
@@ -505,14 +495,14 @@ final class ClusterScenes {
         Script plan = lines(
                 rebuild.event(1, RUNNING, CHECK, "etcd-2 does not answer"),
                 rebuild.event(2, RUNNING, STOP, "would stop etcd and restore b.db: revision 41"),
-                rebuild.event(3, SUCCEEDED, CLEAR, "dry run: all gates are open"));
-        Script done = rebuild.ended(SUCCEEDED, CLEAR, "etcd-1 is the first member");
+                rebuild.event(3, SUCCEEDED, CLEANUP, "dry run: all gates are open"));
+        Script done = rebuild.ended(SUCCEEDED, CLEANUP, "etcd-1 is the first member");
         return Stream.of(
                 scene("rebuild --dry-run --backup b.db", begun, plan),
                 scene("rebuild --backup b.db", begun, plan, begun, done).typing("cdf818194e3a8c32"),
                 scene("rebuild", begun, plan).typing(""),
                 // What would be refused is not asked about.
-                scene("rebuild", begun, rebuild.ended(OperationState.REFUSED, CLEAR, BLOCKED, SHUT))
+                scene("rebuild", begun, rebuild.ended(OperationState.REFUSED, CLEANUP, BLOCKED, SHUT))
                         .typing("cdf818194e3a8c32"),
                 scene(
                         "rebuild --confirm cdf818194e3a8c32 --override newest-data --reason 'its disk is gone'",
@@ -525,7 +515,7 @@ final class ClusterScenes {
     private static Stream<Scene> alarms() {
         Operation clear = new Operation(OperationKind.CLEAR_ALARM);
         Script rehearsed = clear.answered(SUCCEEDED, CHECK, "nothing is in the way");
-        Script done = clear.ended(SUCCEEDED, CLEAR, "every member accepts writes again");
+        Script done = clear.ended(SUCCEEDED, CLEANUP, "every member accepts writes again");
         return Stream.of(
                 scene(
                         "alarms",
@@ -556,7 +546,7 @@ final class ClusterScenes {
         String file = "etcd-20261123T030000Z-r41.db";
         BackupView good = new BackupView(file, STARTED, 41, 20_512, false);
         BackupView damaged = new BackupView("etcd-20261122T030000Z-r7.db.damaged", STARTED, 7, 20_512, true);
-        NewestBackup newest = new NewestBackup(ID_1, "etcd-1", "host1", file, 7_500);
+        LatestBackup newest = new LatestBackup(ID_1, "etcd-1", "host1", file, 7_500);
         return Stream.of(
                 scene(
                         "backup",

@@ -5,7 +5,7 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.protocol.InspectLine;
-import io.etcdagent.protocol.InspectLine.InspectHead;
+import io.etcdagent.protocol.InspectLine.InspectHeader;
 import io.etcdagent.protocol.InspectLine.KeyView;
 import io.etcdagent.protocol.Phase;
 import io.etcdagent.protocol.RolloutState;
@@ -33,8 +33,8 @@ class CtlTest extends CtlFixture {
     private static final RolloutView ROLLED = Samples.rollout(
             RolloutState.SUCCEEDED,
             "",
-            Samples.member(1, RolloutMemberState.SUCCEEDED, Phase.CLEAR, ""),
-            Samples.member(2, RolloutMemberState.SUCCEEDED, Phase.CLEAR, ""));
+            Samples.member(1, RolloutMemberState.SUCCEEDED, Phase.CLEANUP, ""),
+            Samples.member(2, RolloutMemberState.SUCCEEDED, Phase.CLEANUP, ""));
 
     @Test
     void theTimeoutIsTheOperators() throws IOException {
@@ -63,7 +63,7 @@ class CtlTest extends CtlFixture {
     /** How much is printed before the failure depends on timing. */
     @Test
     void whatWasCutOffIsAFailureWhateverWasPrinted() throws IOException {
-        InspectLine head = InspectLine.of(new InspectHead("cdf8", "7c37", 41, false));
+        InspectLine head = InspectLine.of(new InspectHeader("cdf8", "7c37", 41, false));
         InspectLine key = InspectLine.of(new KeyView("L2E=", 5, 17, 3, null, 1L, "eA=="));
         agent(
                 ScriptedAgent.brokenLines(head, key),

@@ -14,8 +14,8 @@ import io.etcdagent.datadir.testing.WalFiles;
 import io.etcdagent.protocol.InspectLine;
 import io.etcdagent.protocol.InspectLine.EventKind;
 import io.etcdagent.protocol.InspectLine.EventView;
-import io.etcdagent.protocol.InspectLine.InspectEnd;
-import io.etcdagent.protocol.InspectLine.InspectHead;
+import io.etcdagent.protocol.InspectLine.InspectHeader;
+import io.etcdagent.protocol.InspectLine.InspectTrailer;
 import io.etcdagent.protocol.InspectLine.KeyView;
 import io.etcdagent.protocol.InspectLine.LeaseView;
 import io.etcdagent.protocol.InspectLine.TableView;
@@ -39,10 +39,10 @@ import java.util.stream.Stream;
 /** Scenes of commands that read the data of etcd from an agent or from files. */
 final class DataScenes {
 
-    private static final InspectLine HEAD = InspectLine.of(new InspectHead("cdf8", "7c37", 41, false));
-    private static final InspectLine STALE = InspectLine.of(new InspectHead("cdf8", "7c37", 41, true));
-    private static final InspectLine NONE = InspectLine.of(new InspectEnd(0));
-    private static final InspectLine ONE = InspectLine.of(new InspectEnd(1));
+    private static final InspectLine HEAD = InspectLine.of(new InspectHeader("cdf8", "7c37", 41, false));
+    private static final InspectLine STALE = InspectLine.of(new InspectHeader("cdf8", "7c37", 41, true));
+    private static final InspectLine NONE = InspectLine.of(new InspectTrailer(0));
+    private static final InspectLine ONE = InspectLine.of(new InspectTrailer(1));
 
     /** A Kubernetes Service as etcd stores it, in protobuf. */
     private static final String SERVICE = "k8s\0\n\r\n\2v1\22\7Service\22\24\n\22\n\3web\22\0\32\11namespace";
@@ -79,7 +79,7 @@ final class DataScenes {
                                 HEAD,
                                 key("/a\\b\u0001\u00ff\n\u001b[2J", "xyz"),
                                 InspectLine.of(new KeyView(base64("/b"), 6, 6, 1, null, null, null)),
-                                InspectLine.of(new InspectEnd(2)))),
+                                InspectLine.of(new InspectTrailer(2)))),
                 scene("keys -o json", one),
                 scene("keys", lines(HEAD, NONE)),
                 scene("keys '/x\\x01'", lines(HEAD, NONE)),
@@ -112,7 +112,7 @@ final class DataScenes {
                                 InspectLine.of(new TableView(base64("/registry/"), 1, 10, 2048, 40, null)),
                                 InspectLine.of(new TableView(base64("/registry/"), 2, 10, 2048, 0, 7L)),
                                 InspectLine.of(new TableView(base64("/\u0001/"), 1, 2, 10, 9, null)),
-                                InspectLine.of(new InspectEnd(4)))),
+                                InspectLine.of(new InspectTrailer(4)))),
                 scene("tables /x", lines(HEAD, InspectLine.of(new TableView(base64("/x"), 0, 0, 0, 0, null)), ONE)),
                 // An incomplete table is not shown.
                 scene("tables", brokenLines(HEAD, InspectLine.of(new TableView("", 0, 12, 3000, 40, null)))),
@@ -151,7 +151,7 @@ final class DataScenes {
                                         InspectLine.of(lease),
                                         InspectLine.of(new LeaseView(
                                                 "1", null, null, null, "only the leader knows more about it")),
-                                        InspectLine.of(new InspectEnd(2)))),
+                                        InspectLine.of(new InspectTrailer(2)))),
                         scene("users", json(new UsersView(List.of(new UserView("app", List.of("reader", "writer")))))),
                         scene(
                                 "roles",

@@ -28,7 +28,7 @@ class EventFollowerTest {
                 new Terminal(System.out, System.err, new BufferedReader(new StringReader("")), false, false, false);
         List<String> notes = new ArrayList<>();
         EventFollower<RolloutView> follower = new EventFollower<>(
-                () -> agent.followRollout(EtcdAgentCtl.IDLE), RolloutView::atRest, notes::add, Duration.ZERO);
+                () -> agent.followRollout(EtcdAgentCtl.IDLE), RolloutView::isIdle, notes::add, Duration.ZERO);
 
         CommandFailure given = assertThrows(CommandFailure.class, () -> follower.follow(terminal, "", rollout -> {}));
 

@@ -78,7 +78,7 @@ class FollowUpCommandTest extends CtlFixture {
 
         assertEquals(
                 OperationRequest.of(OperationKind.RESTART)
-                        .withBetween("upgrade")
+                        .withHook("upgrade")
                         .withAllowOutage(true)
                         .withOverrides(List.of("caught-up"))
                         .withReason("TEXT"),

@@ -5,8 +5,8 @@ import static org.junit.jupiter.api.Assertions.assertNotNull;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.protocol.InspectLine;
-import io.etcdagent.protocol.InspectLine.InspectEnd;
-import io.etcdagent.protocol.InspectLine.InspectHead;
+import io.etcdagent.protocol.InspectLine.InspectHeader;
+import io.etcdagent.protocol.InspectLine.InspectTrailer;
 import io.etcdagent.protocol.InspectLine.KeyView;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationState;
@@ -30,7 +30,7 @@ import org.junit.jupiter.api.Timeout;
 @Timeout(600)
 class ProcessTest extends CtlFixture {
 
-    private static final InspectLine HEAD = InspectLine.of(new InspectHead("c1", "a1", 7, false));
+    private static final InspectLine HEAD = InspectLine.of(new InspectHeader("c1", "a1", 7, false));
     private static final InspectLine KEY = InspectLine.of(new KeyView("L2E=", 1, 2, 3, null, 4L, null));
 
     private final List<Process> processes = new ArrayList<>();
@@ -69,7 +69,7 @@ class ProcessTest extends CtlFixture {
                 ScriptedAgent.json(202, Samples.operation(OperationKind.STOP, OperationState.RUNNING, Phase.QUEUE, "")),
                 (request, connection) -> {
                     ScriptedAgent.beginLines(connection);
-                    connection.chunk(Messages.compact(Samples.event(
+                    connection.chunk(Messages.toJson(Samples.event(
                                     1, OperationKind.STOP, OperationState.RUNNING, Phase.STOP, "stopping etcd"))
                             + "\n");
                     connection.awaitEnd();
@@ -109,10 +109,10 @@ class ProcessTest extends CtlFixture {
     void aReaderWhoStopsReadingEndsAListWithoutAnError() throws Exception {
         agent((request, connection) -> {
             ScriptedAgent.beginLines(connection);
-            connection.chunk(Messages.compact(HEAD) + "\n");
+            connection.chunk(Messages.toJson(HEAD) + "\n");
             // The answer never ends, so only the reader can end the command.
             while (true) {
-                connection.chunk((Messages.compact(KEY) + "\n").repeat(1_000));
+                connection.chunk((Messages.toJson(KEY) + "\n").repeat(1_000));
             }
         });
         Process process = start(Redirect.PIPE, "keys");
@@ -126,7 +126,7 @@ class ProcessTest extends CtlFixture {
     /** If a full disk takes only a part of the output, that part must not look complete. */
     @Test
     void whatCannotBePrintedIsAFailure() throws Exception {
-        agent(ScriptedAgent.lines(HEAD, KEY, InspectLine.of(new InspectEnd(1))));
+        agent(ScriptedAgent.lines(HEAD, KEY, InspectLine.of(new InspectTrailer(1))));
         assertEnds(
                 1,
                 "etcd-agentctl: the output is incomplete: No space left on device\n",

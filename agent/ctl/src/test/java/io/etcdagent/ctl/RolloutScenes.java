@@ -33,7 +33,7 @@ import java.util.stream.Stream;
 /** Scenes of commands that start, watch and change rollouts. */
 final class RolloutScenes {
 
-    private static final RolloutMemberView DONE = member(1, RolloutMemberState.SUCCEEDED, Phase.CLEAR, "");
+    private static final RolloutMemberView DONE = member(1, RolloutMemberState.SUCCEEDED, Phase.CLEANUP, "");
     private static final RolloutMemberView FAILED = member(
             2,
             RolloutMemberState.FAILED,
@@ -46,8 +46,8 @@ final class RolloutScenes {
     private static final RolloutMemberView SKIPPED =
             member(4, RolloutMemberState.SKIPPED, null, "it already runs etcd 3.5.21");
     private static final RolloutMemberView STARTING = restarting(2);
-    private static final RolloutMemberView BACK = member(2, RolloutMemberState.SUCCEEDED, Phase.CLEAR, "");
-    private static final RolloutMemberView LAST = member(3, RolloutMemberState.SUCCEEDED, Phase.CLEAR, "");
+    private static final RolloutMemberView BACK = member(2, RolloutMemberState.SUCCEEDED, Phase.CLEANUP, "");
+    private static final RolloutMemberView LAST = member(3, RolloutMemberState.SUCCEEDED, Phase.CLEANUP, "");
 
     private static final RolloutView ROLLING = rollout(RolloutState.RUNNING, "", STARTING, PENDING);
     private static final RolloutView ROLLED = rollout(RolloutState.SUCCEEDED, "", BACK, DONE);

@@ -3,8 +3,8 @@ package io.etcdagent.ctl;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.HealthReport.ClusterHealth;
-import io.etcdagent.protocol.HealthReport.ForeignChange;
-import io.etcdagent.protocol.HealthReport.ForeignChangeKind;
+import io.etcdagent.protocol.HealthReport.ExternalChange;
+import io.etcdagent.protocol.HealthReport.ExternalChangeKind;
 import io.etcdagent.protocol.HealthReport.MemberHealth;
 import io.etcdagent.protocol.HealthReport.MemberVerdict;
 import io.etcdagent.protocol.HealthReport.NodeHealth;
@@ -15,7 +15,7 @@ import io.etcdagent.protocol.OperationEvent;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.OperationView;
-import io.etcdagent.protocol.OperationView.BackendSpace;
+import io.etcdagent.protocol.OperationView.DbSizeChange;
 import io.etcdagent.protocol.Phase;
 import io.etcdagent.protocol.RolloutKind;
 import io.etcdagent.protocol.RolloutState;
@@ -124,8 +124,8 @@ public final class Samples {
             STARTED,
             4400);
 
-    public static final ForeignChange FOREIGN =
-            new ForeignChange(ForeignChangeKind.RESTARTED, STARTED, "etcd was restarted by somebody else");
+    public static final ExternalChange FOREIGN =
+            new ExternalChange(ExternalChangeKind.RESTARTED, STARTED, "etcd was restarted by somebody else");
 
     public static final HolderView HOLDER = new HolderView(
             "/etcd-agent/lock/restart/694d",
@@ -181,14 +181,14 @@ public final class Samples {
                 ID_1,
                 "etcd-1",
                 OperationState.SUCCEEDED,
-                Phase.CLEAR,
+                Phase.CLEANUP,
                 "done",
                 "uid 0 (pid 99)",
                 "",
                 STARTED,
                 ENDED,
                 List.of(),
-                new BackendSpace(bytesBefore, bytesAfter));
+                new DbSizeChange(bytesBefore, bytesAfter));
     }
 
     public static OperationEvent event(
@@ -218,12 +218,12 @@ public final class Samples {
         return member(
                 number,
                 RolloutMemberState.SUCCEEDED,
-                Phase.CLEAR,
+                Phase.CLEANUP,
                 "done",
                 STARTED,
                 ENDED,
                 List.of(),
-                new BackendSpace(bytesBefore, bytesAfter));
+                new DbSizeChange(bytesBefore, bytesAfter));
     }
 
     private static RolloutMemberView member(
@@ -234,7 +234,7 @@ public final class Samples {
             @Nullable String started,
             @Nullable String ended,
             List<String> log,
-            @Nullable BackendSpace space,
+            @Nullable DbSizeChange space,
             GateView... gates) {
         return new RolloutMemberView(
                 number + "f", "etcd-" + number, state, phase, message, started, ended, List.of(gates), log, space);
@@ -326,7 +326,7 @@ public final class Samples {
                 rollout.requestedBy(),
                 rollout.createdAt(),
                 rollout.endedAt(),
-                rollout.between(),
+                rollout.hook(),
                 rollout.settleMillis(),
                 rollout.failureBudget(),
                 rollout.ifVersionOlderThan(),

@@ -107,9 +107,9 @@ public final class AgentWithFaultPoints {
 
         @Override
         public void write(JournalEntry entry) throws JournalException {
-            points.reach(entry.phase().word() + ".before");
+            points.reach(entry.phase().wireName() + ".before");
             real.write(entry);
-            points.reach(entry.phase().word() + ".after");
+            points.reach(entry.phase().wireName() + ".after");
         }
     }
 

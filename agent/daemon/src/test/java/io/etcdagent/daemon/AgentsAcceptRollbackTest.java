@@ -10,7 +10,7 @@ import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.RolloutRequest;
 import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.protocol.Verdict;
-import io.etcdagent.protocol.client.AgentProblem;
+import io.etcdagent.protocol.client.AgentProblemException;
 import io.etcdagent.testkit.AgentsSetup;
 import io.etcdagent.testkit.Await;
 import io.etcdagent.testkit.Commands;
@@ -56,7 +56,9 @@ final class AgentsAcceptRollbackTest {
             awaitRolledBack(agents);
             assertEquals(
                     409,
-                    assertThrows(AgentProblem.class, () -> first.client().acceptRollback(ACCEPT))
+                    assertThrows(
+                                    AgentProblemException.class,
+                                    () -> first.client().acceptRollback(ACCEPT))
                             .problem()
                             .status());
 

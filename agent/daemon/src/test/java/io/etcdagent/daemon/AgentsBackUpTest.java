@@ -34,7 +34,7 @@ final class AgentsBackUpTest {
     }
 
     private BackupTask run(boolean verify) throws Exception {
-        agent.client().beginBackup(new BackupRequest(verify));
+        agent.client().startBackup(new BackupRequest(verify));
         BackupsView ended = Await.until(
                 "the task ends",
                 SOON,
@@ -79,6 +79,6 @@ final class AgentsBackUpTest {
 
         assertEquals(OperationState.FAILED, verified.state());
         assertTrue(verified.message().contains(name + ".damaged is damaged"), verified::message);
-        assertTrue(agent.client().backups().backups().get(0).damaged());
+        assertTrue(agent.client().backups().backups().get(0).corrupt());
     }
 }

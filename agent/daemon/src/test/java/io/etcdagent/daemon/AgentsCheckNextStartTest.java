@@ -41,12 +41,12 @@ final class AgentsCheckNextStartTest {
             OperationRequest restart = request(OperationKind.RESTART).withAllowOutage(true);
             assertEquals(
                     OperationState.SUCCEEDED,
-                    agent.end(agent.order(restart.withBetween("copy"))).state());
+                    agent.end(agent.order(restart.withHook("copy"))).state());
             for (int i = 0; i < 40; i++) {
                 new Etcdctl(agent.endpoint()).run("put", "/lost/" + i, "x");
             }
 
-            OperationView ended = agent.end(agent.order(restart.withBetween("revert")));
+            OperationView ended = agent.end(agent.order(restart.withHook("revert")));
 
             assertEquals(OperationState.FAILED, ended.state(), ended::toString);
             assertTrue(StartGates.isMismatch(ended.gates()), ended::toString);

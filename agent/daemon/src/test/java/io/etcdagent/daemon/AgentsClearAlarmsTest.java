@@ -191,7 +191,7 @@ final class AgentsClearAlarmsTest {
             OperationView ended = events.get(events.size() - 1).operation();
             assertEquals(OperationState.SUCCEEDED, ended.state(), ended.message());
             assertEquals(
-                    List.of(Phase.QUEUE, Phase.CHECK, Phase.COMPACT, Phase.DEFRAGMENT, Phase.CLEAR),
+                    List.of(Phase.QUEUE, Phase.CHECK, Phase.COMPACT, Phase.DEFRAGMENT, Phase.CLEANUP),
                     events.stream()
                             .map(event -> event.operation().phase())
                             .distinct()

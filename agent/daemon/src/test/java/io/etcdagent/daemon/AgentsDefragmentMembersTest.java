@@ -12,7 +12,7 @@ import io.etcdagent.protocol.OperationEvent;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.OperationView;
-import io.etcdagent.protocol.OperationView.BackendSpace;
+import io.etcdagent.protocol.OperationView.DbSizeChange;
 import io.etcdagent.protocol.Phase;
 import io.etcdagent.testkit.FaultPoints;
 import io.etcdagent.testkit.OutageObserver;
@@ -61,16 +61,16 @@ final class AgentsDefragmentMembersTest {
                     List.of(
                             Phase.QUEUE,
                             Phase.CHECK,
-                            Phase.HAND_OVER,
-                            Phase.MARK,
+                            Phase.MOVE_LEADER,
+                            Phase.RECORD,
                             Phase.DEFRAGMENT,
                             Phase.VERIFY,
-                            Phase.CLEAR),
+                            Phase.CLEANUP),
                     events.stream()
                             .map(event -> event.operation().phase())
                             .distinct()
                             .toList());
-            BackendSpace space = Objects.requireNonNull(ended.space());
+            DbSizeChange space = Objects.requireNonNull(ended.dbSize());
             assertTrue(space.bytesAfter() < space.bytesBefore() / 2, space.toString());
             writers.awaitMore(5, SOON);
             assertEquals(List.of(), writers.endAndFindLost());

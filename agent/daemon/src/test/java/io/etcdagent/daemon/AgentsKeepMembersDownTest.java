@@ -14,7 +14,7 @@ import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.Phase;
 import io.etcdagent.protocol.UnlockRequest;
 import io.etcdagent.protocol.client.AgentException;
-import io.etcdagent.protocol.client.AgentProblem;
+import io.etcdagent.protocol.client.AgentProblemException;
 import io.etcdagent.testkit.Await;
 import io.etcdagent.testkit.TestAgent;
 import io.etcdagent.testkit.TestAgents;
@@ -49,7 +49,7 @@ final class AgentsKeepMembersDownTest {
         DisruptionView record = other.client().lock().disruption();
         assertNotNull(record);
         assertEquals(stop, record.operation());
-        assertEquals(Phase.BETWEEN, record.phase());
+        assertEquals(Phase.HOOK, record.phase());
 
         // Refused at once and not queued until the member is started, because nobody would expect the restart then.
         assertRefused(() -> other.order(OperationKind.RESTART), "has been kept down on purpose since");
@@ -112,7 +112,7 @@ final class AgentsKeepMembersDownTest {
     }
 
     private static void assertRefused(Executable order, String words) {
-        AgentProblem problem = assertThrows(AgentProblem.class, order);
+        AgentProblemException problem = assertThrows(AgentProblemException.class, order);
         assertEquals(409, problem.problem().status());
         assertTrue(problem.problem().detail().contains(words), problem.problem().detail());
     }

@@ -10,7 +10,7 @@ import io.etcdagent.protocol.RolloutRequest;
 import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.protocol.RolloutView;
 import io.etcdagent.protocol.RolloutView.RolloutMemberState;
-import io.etcdagent.protocol.client.AgentProblem;
+import io.etcdagent.protocol.client.AgentProblemException;
 import io.etcdagent.testkit.Etcdctl;
 import io.etcdagent.testkit.TestAgent;
 import io.etcdagent.testkit.TestAgents;
@@ -63,8 +63,8 @@ final class AgentsPlanRolloutsTest {
         etcdctl.run("put", ROLLOUTS + "current", "{\"version\":1,\"id\":\"of-the-future\"}");
 
         agents.get(0).awaitWords("of-the-future has version 3");
-        AgentProblem refused =
-                assertThrows(AgentProblem.class, () -> agents.get(0).declare(request(null, false)));
+        AgentProblemException refused =
+                assertThrows(AgentProblemException.class, () -> agents.get(0).declare(request(null, false)));
         assertEquals(503, refused.problem().status());
         assertEquals(record, etcdctl.values(ROLLOUTS + "of-the-future").strip());
 
@@ -79,8 +79,8 @@ final class AgentsPlanRolloutsTest {
         TestAgent missing = agents.get(2);
         missing.terminate();
 
-        AgentProblem refused =
-                assertThrows(AgentProblem.class, () -> agents.get(0).declare(request(null, false)));
+        AgentProblemException refused =
+                assertThrows(AgentProblemException.class, () -> agents.get(0).declare(request(null, false)));
         // As right after all agents were installed.
         missing.start();
         RolloutView plan = agents.get(0).declare(request(null, true));

@@ -365,7 +365,7 @@ final class AgentsRebuildClusterTest {
 
     /** Makes a backup on the first node, and returns its name. */
     private String backUp() throws AgentException {
-        first.client().beginBackup(new BackupRequest(false));
+        first.client().startBackup(new BackupRequest(false));
         BackupsView view = Await.until(
                 "the backup has ended",
                 SOON,

@@ -88,7 +88,7 @@ final class AgentsRecoverCombinationsTest {
             loseDisk(lost);
 
             FindingView cause = lost.client().diagnosis().findings().get(0);
-            for (String step : cause.next()) {
+            for (String step : cause.nextSteps()) {
                 if (step.contains("ETCDCTL_")) {
                     Commands.run(List.of(
                             "sh",

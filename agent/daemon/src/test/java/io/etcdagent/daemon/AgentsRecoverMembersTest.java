@@ -95,7 +95,7 @@ final class AgentsRecoverMembersTest {
                             Phase.QUEUE,
                             Phase.CHECK,
                             Phase.SNAPSHOT,
-                            Phase.MARK,
+                            Phase.RECORD,
                             Phase.STOP,
                             Phase.REMOVE,
                             Phase.MOVE_ASIDE,
@@ -105,7 +105,7 @@ final class AgentsRecoverMembersTest {
                             Phase.PROMOTE,
                             Phase.VERIFY,
                             Phase.COMPARE,
-                            Phase.CLEAR),
+                            Phase.CLEANUP),
                     events.stream()
                             .map(event -> event.operation().phase())
                             .distinct()

@@ -13,7 +13,7 @@ import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.OperationView;
 import io.etcdagent.protocol.Problem.ConflictView;
 import io.etcdagent.protocol.Verdict;
-import io.etcdagent.protocol.client.AgentProblem;
+import io.etcdagent.protocol.client.AgentProblemException;
 import io.etcdagent.testkit.Await;
 import io.etcdagent.testkit.Commands;
 import io.etcdagent.testkit.FaultPoints;
@@ -68,9 +68,9 @@ final class AgentsRememberOperationsTest {
         assertEquals(
                 first, agent.client().startOperation(rehearsal("once"), key).id());
         assertEquals(events, agent.follow(first));
-        AgentProblem reused =
-                assertThrows(AgentProblem.class, () -> agent.client().startOperation(rehearsal("twice"), key));
-        assertEquals(AgentProblem.Kind.IDEMPOTENCY_KEY_REUSED, reused.kind());
+        AgentProblemException reused =
+                assertThrows(AgentProblemException.class, () -> agent.client().startOperation(rehearsal("twice"), key));
+        assertEquals(AgentProblemException.Kind.IDEMPOTENCY_KEY_REUSED, reused.kind());
         assertEquals(
                 Optional.of(new ConflictView(first, "restart", "succeeded", "/v1/operations/" + first)),
                 reused.conflict());
@@ -103,7 +103,7 @@ final class AgentsRememberOperationsTest {
         Await.until("its record goes", SOON, () -> agent.client().lock().disruption() == null);
         agent.awaitWords("the journal " + journal + " cannot be read");
         for (OperationKind kind : OperationKind.values()) {
-            AgentProblem refused = assertThrows(AgentProblem.class, () -> agent.order(kind));
+            AgentProblemException refused = assertThrows(AgentProblemException.class, () -> agent.order(kind));
             assertTrue(
                     refused.problem().detail().contains("mv " + journal),
                     refused.problem().detail());
@@ -154,8 +154,9 @@ final class AgentsRememberOperationsTest {
                 () -> agents.leader().client().health(),
                 report -> report.disruption() != null && report.cluster().verdict() != Verdict.HEALTHY);
 
-        AgentProblem conflict = assertThrows(AgentProblem.class, () -> agent.order(OperationKind.RESTART));
-        assertEquals(AgentProblem.Kind.CONFLICT, conflict.kind());
+        AgentProblemException conflict =
+                assertThrows(AgentProblemException.class, () -> agent.order(OperationKind.RESTART));
+        assertEquals(AgentProblemException.Kind.CONFLICT, conflict.kind());
         assertEquals(
                 Optional.of(new ConflictView(id, "restart", "running", "/v1/operations/" + id)), conflict.conflict());
 

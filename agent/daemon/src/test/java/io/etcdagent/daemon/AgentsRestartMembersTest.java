@@ -15,7 +15,7 @@ import io.etcdagent.protocol.OperationView;
 import io.etcdagent.protocol.Phase;
 import io.etcdagent.protocol.RolloutRequest;
 import io.etcdagent.protocol.RolloutView;
-import io.etcdagent.protocol.client.AgentProblem;
+import io.etcdagent.protocol.client.AgentProblemException;
 import io.etcdagent.testkit.FaultPoints;
 import io.etcdagent.testkit.OutageObserver;
 import io.etcdagent.testkit.TestAgent;
@@ -50,13 +50,13 @@ final class AgentsRestartMembersTest {
                 List.of(
                         Phase.QUEUE,
                         Phase.CHECK,
-                        Phase.HAND_OVER,
-                        Phase.MARK,
-                        Phase.ARM,
+                        Phase.MOVE_LEADER,
+                        Phase.RECORD,
+                        Phase.ARM_TIMER,
                         Phase.STOP,
                         Phase.START,
                         Phase.VERIFY,
-                        Phase.CLEAR),
+                        Phase.CLEANUP),
                 events.stream()
                         .map(event -> event.operation().phase())
                         .distinct()
@@ -97,7 +97,7 @@ final class AgentsRestartMembersTest {
     }
 
     private static void assertRefusedBecauseOf(TestAgent down, Executable order) {
-        AgentProblem refused = assertThrows(AgentProblem.class, order);
+        AgentProblemException refused = assertThrows(AgentProblemException.class, order);
         assertTrue(
                 refused.gates().stream().map(GateView::name).anyMatch("others-healthy"::equals),
                 refused.gates().toString());

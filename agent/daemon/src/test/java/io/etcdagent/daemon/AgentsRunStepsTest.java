@@ -11,7 +11,7 @@ import io.etcdagent.protocol.RolloutChangeRequest;
 import io.etcdagent.protocol.RolloutRequest;
 import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.protocol.RolloutView;
-import io.etcdagent.protocol.client.AgentProblem;
+import io.etcdagent.protocol.client.AgentProblemException;
 import io.etcdagent.testkit.Commands;
 import io.etcdagent.testkit.FollowedRollout;
 import io.etcdagent.testkit.OutageObserver;
@@ -62,14 +62,14 @@ final class AgentsRunStepsTest {
     @Test
     void aStepThatIsNotThereIsRefusedBeforeAnythingIsStopped() {
         OperationRequest restart =
-                OperationRequest.of(OperationKind.RESTART).withReason("a test").withBetween("nosuch");
-        AgentProblem unknown = assertThrows(AgentProblem.class, () -> agent.order(restart));
+                OperationRequest.of(OperationKind.RESTART).withReason("a test").withHook("nosuch");
+        AgentProblemException unknown = assertThrows(AgentProblemException.class, () -> agent.order(restart));
         assertEquals(400, unknown.problem().status());
         assertTrue(
                 unknown.problem().detail().contains("nosuch"), unknown.problem().detail());
 
-        AgentProblem refused =
-                assertThrows(AgentProblem.class, () -> agent.declare(RolloutRequest.restart("a test", "nosuch", null)));
+        AgentProblemException refused = assertThrows(
+                AgentProblemException.class, () -> agent.declare(RolloutRequest.restart("a test", "nosuch", null)));
         assertEquals(409, refused.problem().status());
         assertTrue(
                 refused.problem().detail().contains("step-can-run"),

@@ -10,7 +10,7 @@ import io.etcdagent.daemon.etcd.LeaseId;
 import io.etcdagent.daemon.testing.SharedClusters;
 import io.etcdagent.protocol.InspectLine.KeyView;
 import io.etcdagent.protocol.Problem;
-import io.etcdagent.protocol.client.AgentProblem;
+import io.etcdagent.protocol.client.AgentProblemException;
 import io.etcdagent.protocol.client.DataStream;
 import io.etcdagent.protocol.client.Download;
 import io.etcdagent.testkit.Etcdctl;
@@ -117,14 +117,14 @@ final class AgentsShowDataTest {
     }
 
     private static Problem problem(Executable asked) {
-        return assertThrows(AgentProblem.class, asked).problem();
+        return assertThrows(AgentProblemException.class, asked).problem();
     }
 
     @Test
     void aSnapshotComesFromTheMemberThatIsNamed(TestAgents agents) throws Exception {
         TestAgent agent = agents.get(0);
         try (Download download = agent.client().snapshot("node3", SOON)) {
-            assertTrue(download.bytes() > 0);
+            assertTrue(download.contentLength() > 0);
         }
         assertEquals(
                 404,

@@ -10,7 +10,7 @@ import io.etcdagent.protocol.InspectLine;
 import io.etcdagent.protocol.InspectLine.LeaseView;
 import io.etcdagent.protocol.Problem;
 import io.etcdagent.protocol.client.AgentException;
-import io.etcdagent.protocol.client.AgentProblem;
+import io.etcdagent.protocol.client.AgentProblemException;
 import io.etcdagent.protocol.client.DataQuery;
 import io.etcdagent.protocol.client.DataStream;
 import io.etcdagent.testkit.AgentsSetup;
@@ -78,12 +78,10 @@ final class AgentsShowMuchDataTest {
                     SOON,
                     () -> ShownData.of(
                             agent,
-                            DataQuery.everything()
-                                    .prefix("/many/".getBytes(UTF_8))
-                                    .keysOnly()),
+                            DataQuery.all().prefix("/many/".getBytes(UTF_8)).keysOnly()),
                     all -> all.keys().size() == MANY);
             int count = 0;
-            while (stopped.next().end() == null) {
+            while (stopped.next().trailer() == null) {
                 count++;
             }
             assertEquals(MANY, count);
@@ -125,7 +123,7 @@ final class AgentsShowMuchDataTest {
                     open.add(onceThereIsRoom(() -> agent.client().keys(ShownData.under("/large/"), SOON)));
                 }
                 for (int i = 0; i < 6; i++) {
-                    Problem busy = problem(() -> agent.client().leases(DataQuery.everything(), SOON));
+                    Problem busy = problem(() -> agent.client().leases(DataQuery.all(), SOON));
                     assertTrue(busy.type().endsWith("busy"), busy::toString);
                 }
                 for (DataStream reader : open) {
@@ -159,20 +157,20 @@ final class AgentsShowMuchDataTest {
 
     /** The keys of a lease; empty if the agent has no room for the request. */
     private static Optional<List<String>> keysOf(TestAgent agent, long lease) throws AgentException {
-        try (DataStream leases = agent.client().leases(DataQuery.everything(), SOON)) {
-            for (InspectLine line = leases.next(); line.end() == null; line = leases.next()) {
+        try (DataStream leases = agent.client().leases(DataQuery.all(), SOON)) {
+            for (InspectLine line = leases.next(); line.trailer() == null; line = leases.next()) {
                 LeaseView told = Objects.requireNonNull(line.lease());
                 if (told.id().equals(new LeaseId(lease).hex())) {
                     return Optional.ofNullable(told.keys());
                 }
             }
             return Optional.empty();
-        } catch (AgentProblem busy) {
+        } catch (AgentProblemException busy) {
             return Optional.empty();
         }
     }
 
     private static Problem problem(Executable asked) {
-        return assertThrows(AgentProblem.class, asked).problem();
+        return assertThrows(AgentProblemException.class, asked).problem();
     }
 }

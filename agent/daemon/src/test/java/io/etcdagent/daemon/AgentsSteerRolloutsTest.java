@@ -18,7 +18,7 @@ import io.etcdagent.protocol.RolloutView;
 import io.etcdagent.protocol.RolloutView.RolloutMemberState;
 import io.etcdagent.protocol.RolloutView.RolloutMemberView;
 import io.etcdagent.protocol.RolloutView.RolloutPause;
-import io.etcdagent.protocol.client.AgentProblem;
+import io.etcdagent.protocol.client.AgentProblemException;
 import io.etcdagent.testkit.Await;
 import io.etcdagent.testkit.Commands;
 import io.etcdagent.testkit.FaultPoints;
@@ -114,7 +114,7 @@ final class AgentsSteerRolloutsTest {
         RolloutPause pause = seen.pause();
         return seen.state() == RolloutState.PAUSED
                 && pause.reason().equals("lunch")
-                && !pause.by().isEmpty();
+                && !pause.pausedBy().isEmpty();
     }
 
     @Test
@@ -209,7 +209,7 @@ final class AgentsSteerRolloutsTest {
     }
 
     private static void assertRefused(Executable change, String words) {
-        AgentProblem problem = assertThrows(AgentProblem.class, change);
+        AgentProblemException problem = assertThrows(AgentProblemException.class, change);
         assertEquals(409, problem.problem().status());
         assertTrue(problem.problem().detail().contains(words), problem.problem().detail());
     }

@@ -12,12 +12,12 @@ import io.etcdagent.daemon.testing.SharedClusters;
 import io.etcdagent.protocol.DiagnosisReport;
 import io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice;
 import io.etcdagent.protocol.HealthReport.CheckView;
-import io.etcdagent.protocol.HealthReport.ForeignChange;
-import io.etcdagent.protocol.HealthReport.ForeignChangeKind;
+import io.etcdagent.protocol.HealthReport.ExternalChange;
+import io.etcdagent.protocol.HealthReport.ExternalChangeKind;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.Verdict;
 import io.etcdagent.protocol.client.AgentException;
-import io.etcdagent.protocol.client.AgentProblem;
+import io.etcdagent.protocol.client.AgentProblemException;
 import io.etcdagent.protocol.client.DataQuery;
 import io.etcdagent.protocol.client.DataStream;
 import io.etcdagent.protocol.client.Download;
@@ -58,9 +58,9 @@ final class AgentsTellTest {
                     each.name() + " finds nothing wrong",
                     SOON,
                     () -> each.client().diagnosis(),
-                    found -> found.well()
+                    found -> found.healthy()
                             && found.findings().isEmpty()
-                            && found.unseen().isEmpty());
+                            && found.skippedChecks().isEmpty());
         }
 
         Exposition page =
@@ -95,7 +95,7 @@ final class AgentsTellTest {
     void aMemberThatSomebodyKilledIsToldAndWhatItsAgentDidIsNot(TestAgents agents) throws Exception {
         TestAgent victim = agents.followers().get(0);
         TestAgent other = agents.followers().get(1);
-        Optional<ForeignChange> foreignBefore = foreign(victim);
+        Optional<ExternalChange> foreignBefore = foreign(victim);
         // An agent learns how its etcd ended only if it started it. Its own restart does not count as one by somebody
         // else.
         victim.carryOut(OperationKind.RESTART);
@@ -104,25 +104,25 @@ final class AgentsTellTest {
 
         victim.endEtcd();
 
-        ForeignChange ended = Await.until(
+        ExternalChange ended = Await.until(
                         "it is told", SOON, () -> foreign(victim), told -> !told.equals(foreignBefore))
                 .orElseThrow();
-        assertEquals(ForeignChangeKind.STOPPED, ended.change());
+        assertEquals(ExternalChangeKind.STOPPED, ended.kind());
         DiagnosisReport report = awaitFirst(victim, "killed");
-        assertEquals(RecoveryAdvice.DOES_NOT_HELP, report.findings().get(0).recovery());
+        assertEquals(RecoveryAdvice.NOT_RECOMMENDED, report.findings().get(0).recovery());
         assertTrue(report.findings().get(0).diagnosis().contains(victim.name() + " ("), report.toString());
         Await.until(
                 "another agent finds its own member well, and at most that it does not reach this one",
                 SOON,
                 () -> other.client().diagnosis(),
-                seen -> seen.well()
+                seen -> seen.healthy()
                         && seen.findings().stream()
                                 .allMatch(finding -> finding.id().equals("peer-unreachable")));
         victim.carryOut(OperationKind.START);
     }
 
-    private static Optional<ForeignChange> foreign(TestAgent agent) throws AgentException {
-        return Optional.ofNullable(agent.client().health().node().foreign());
+    private static Optional<ExternalChange> foreign(TestAgent agent) throws AgentException {
+        return Optional.ofNullable(agent.client().health().node().externalChange());
     }
 
     @Test
@@ -149,7 +149,7 @@ final class AgentsTellTest {
                 cluster -> cluster.verdict() == Verdict.UNAVAILABLE
                         && cluster.reasons().toString().contains(" s ago; now the disruption record")
                         && cluster.reasons().toString().contains(broken.name()));
-        assertFalse(left.client().gates().open());
+        assertFalse(left.client().gates().passed());
         awaitFirst(left, "no-quorum");
         assertOnlyWhatMayBeStaleIsShown(left);
         Await.until(
@@ -169,8 +169,8 @@ final class AgentsTellTest {
     }
 
     private static void assertOnlyWhatMayBeStaleIsShown(TestAgent left) throws Exception {
-        DataQuery query = DataQuery.everything().keysOnly();
-        AgentProblem refused = assertThrows(AgentProblem.class, () -> {
+        DataQuery query = DataQuery.all().keysOnly();
+        AgentProblemException refused = assertThrows(AgentProblemException.class, () -> {
             try (DataStream keys = left.client().keys(query, SOON)) {
                 keys.next();
             }
@@ -179,16 +179,16 @@ final class AgentsTellTest {
         assertTrue(
                 refused.problem().detail().contains("--consistency=s"),
                 refused.problem().detail());
-        AgentProblem unwatched = assertThrows(
-                AgentProblem.class,
-                () -> left.client().watch(DataQuery.everything(), SOON).close());
+        AgentProblemException unwatched = assertThrows(
+                AgentProblemException.class,
+                () -> left.client().watch(DataQuery.all(), SOON).close());
         assertEquals(503, unwatched.problem().status(), unwatched.getMessage());
         try (DataStream keys = left.client().keys(query.stale(), SOON)) {
-            assertTrue(keys.head().stale());
+            assertTrue(keys.header().stale());
             assertTrue(keys.next().key() != null);
         }
         try (Download snapshot = left.client().snapshot("", SOON)) {
-            assertTrue(snapshot.bytes() > 0);
+            assertTrue(snapshot.contentLength() > 0);
         }
     }
 

@@ -6,7 +6,7 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 import io.etcdagent.daemon.cluster.RollbackDetector;
 import io.etcdagent.protocol.AcceptRollbackRequest;
 import io.etcdagent.protocol.OperationKind;
-import io.etcdagent.protocol.client.AgentProblem;
+import io.etcdagent.protocol.client.AgentProblemException;
 import io.etcdagent.testkit.AgentsSetup;
 import io.etcdagent.testkit.Await;
 import io.etcdagent.testkit.Etcdctl;
@@ -34,9 +34,9 @@ final class ForeignClusterRefusedTest {
             Await.until(
                     "a gate says what to do about the other cluster",
                     SOON,
-                    () -> agent.client().gates().stop().stream()
+                    () -> agent.client().gates().gates().stream()
                             .anyMatch(gate -> String.valueOf(gate.remedy()).contains(RollbackDetector.ACCEPT)));
-            assertThrows(AgentProblem.class, () -> agent.order(OperationKind.RESTART));
+            assertThrows(AgentProblemException.class, () -> agent.order(OperationKind.RESTART));
             Await.until(
                     "the agent has tried to register",
                     SOON,

@@ -3,7 +3,7 @@ package io.etcdagent.daemon;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
 import io.etcdagent.protocol.InspectLine;
-import io.etcdagent.protocol.InspectLine.InspectHead;
+import io.etcdagent.protocol.InspectLine.InspectHeader;
 import io.etcdagent.protocol.InspectLine.KeyView;
 import io.etcdagent.protocol.client.AgentException;
 import io.etcdagent.protocol.client.DataQuery;
@@ -19,22 +19,22 @@ import java.util.Objects;
  *
  * @param head describes the answer
  */
-record ShownData(InspectHead head, List<KeyView> keys) {
+record ShownData(InspectHeader head, List<KeyView> keys) {
 
     private static final Duration SOON = Duration.ofSeconds(60);
 
     static ShownData of(TestAgent agent, DataQuery query) throws AgentException {
         List<KeyView> keys = new ArrayList<>();
         try (DataStream data = agent.client().keys(query, SOON)) {
-            for (InspectLine line = data.next(); line.end() == null; line = data.next()) {
+            for (InspectLine line = data.next(); line.trailer() == null; line = data.next()) {
                 keys.add(Objects.requireNonNull(line.key()));
             }
-            return new ShownData(data.head(), keys);
+            return new ShownData(data.header(), keys);
         }
     }
 
     /** Queries all keys under a prefix, with their whole values. */
     static DataQuery under(String prefix) {
-        return DataQuery.everything().prefix(prefix.getBytes(UTF_8)).valueBytes(Integer.MAX_VALUE);
+        return DataQuery.all().prefix(prefix.getBytes(UTF_8)).valueBytes(Integer.MAX_VALUE);
     }
 }

@@ -78,7 +78,7 @@ public final class FollowedRollout {
      * reach it.
      */
     public RolloutView await(RolloutState state) {
-        return await("rollout " + id + " is " + state.word(), view -> {
+        return await("rollout " + id + " is " + state.wireName(), view -> {
             boolean over = view.endedAt() != null;
             if (view.state() != state && (over || view.state() == RolloutState.PAUSED)) {
                 throw new AssertionError("rollout " + id + " should not be " + view.state() + ": " + view);

@@ -176,7 +176,7 @@ public final class TestAgent {
         Await.until(
                 name + " has nothing left to do",
                 READY_WITHIN,
-                () -> Optional.ofNullable(client().node().coordination()),
+                () -> Optional.ofNullable(client().node().coordinationWarning()),
                 Optional::isEmpty);
     }
 
@@ -185,7 +185,7 @@ public final class TestAgent {
         Await.until(
                 name + " says: " + words,
                 READY_WITHIN,
-                () -> String.valueOf(client().node().coordination()),
+                () -> String.valueOf(client().node().coordinationWarning()),
                 said -> said.contains(words));
     }
 
@@ -246,7 +246,7 @@ public final class TestAgent {
     public OperationView carryOut(OperationKind kind) throws AgentException {
         OperationView ended = end(order(kind));
         if (ended.state() != OperationState.SUCCEEDED) {
-            throw new AssertionError("the " + kind.word() + " of " + name + " did not succeed: " + ended.message());
+            throw new AssertionError("the " + kind.wireName() + " of " + name + " did not succeed: " + ended.message());
         }
         return ended;
     }

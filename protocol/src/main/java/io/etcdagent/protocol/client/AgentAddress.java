@@ -11,11 +11,11 @@ import java.util.regex.Pattern;
 public record AgentAddress(String host, int port) {
 
     /** The default port of agents, ten above that of etcd's peers. */
-    public static final int USUAL_PORT = 2390;
+    public static final int DEFAULT_PORT = 2390;
 
-    private static final int MOST = 65535;
+    private static final int MAX_PORT = 65535;
     private static final Pattern BARE_IPV6 = Pattern.compile("[0-9A-Fa-f]*:[0-9A-Fa-f.]*:[0-9A-Za-z:._%-]*");
-    private static final Pattern FORM =
+    private static final Pattern HOST_AND_PORT =
             Pattern.compile("(?:\\[([0-9A-Za-z:._%-]+)]|([0-9A-Za-z._-]+))(?::([0-9]{1,9}))?");
 
     /**
@@ -25,17 +25,17 @@ public record AgentAddress(String host, int port) {
      */
     public static AgentAddress parse(String text) {
         if (BARE_IPV6.matcher(text).matches()) {
-            return new AgentAddress(text, USUAL_PORT);
+            return new AgentAddress(text, DEFAULT_PORT);
         }
-        Matcher form = FORM.matcher(text);
-        if (!form.matches()) {
+        Matcher matcher = HOST_AND_PORT.matcher(text);
+        if (!matcher.matches()) {
             throw new IllegalArgumentException("'" + text + "' is not a host; use HOST, HOST:PORT or [IPv6]:PORT");
         }
-        int port = form.group(3) == null ? USUAL_PORT : Integer.parseInt(form.group(3));
-        if (port < 1 || port > MOST) {
-            throw new IllegalArgumentException("the port in '" + text + "' must be from 1 to " + MOST);
+        int port = matcher.group(3) == null ? DEFAULT_PORT : Integer.parseInt(matcher.group(3));
+        if (port < 1 || port > MAX_PORT) {
+            throw new IllegalArgumentException("the port in '" + text + "' must be from 1 to " + MAX_PORT);
         }
-        return new AgentAddress(form.group(1) == null ? form.group(2) : form.group(1), port);
+        return new AgentAddress(matcher.group(1) == null ? matcher.group(2) : matcher.group(1), port);
     }
 
     @Override

@@ -25,7 +25,7 @@ import io.etcdagent.protocol.RolloutsView;
 import io.etcdagent.protocol.Routes;
 import io.etcdagent.protocol.UnlockRequest;
 import io.etcdagent.protocol.UsersView;
-import io.etcdagent.protocol.json.MalformedMessage;
+import io.etcdagent.protocol.json.MalformedMessageException;
 import io.etcdagent.protocol.json.Messages;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
@@ -44,13 +44,13 @@ import org.apache.hc.core5.http.message.BasicClassicHttpRequest;
  */
 public final class AgentClient {
 
-    private static final int LARGEST_ANSWER = 8 << 20;
-    private static final int LONGEST_EVENT = 1 << 20;
+    private static final int MAX_RESPONSE_BYTES = 8 << 20;
+    private static final int MAX_EVENT_BYTES = 1 << 20;
 
     /** The status with which an unhealthy node answers; the report is complete all the same. */
-    private static final int UNAVAILABLE = 503;
+    private static final int HTTP_UNAVAILABLE = 503;
 
-    private static final byte[] NOTHING = {};
+    private static final byte[] NO_BODY = {};
 
     private final Transport transport;
     private final Duration timeout;
@@ -98,7 +98,7 @@ public final class AgentClient {
         return get(Routes.LOCK, LockView.class);
     }
 
-    /** Removes the disruption record. An {@link AgentProblem} says why, if the agent refuses. */
+    /** Removes the disruption record. An {@link AgentProblemException} says why, if the agent refuses. */
     public LockView unlock(UnlockRequest request) throws AgentException {
         return post(Routes.UNLOCK, request, Optional.empty(), LockView.class);
     }
@@ -135,14 +135,14 @@ public final class AgentClient {
         return get(Routes.operation(id), OperationView.class);
     }
 
-    /** Cancels an operation. An {@link AgentProblem} if it is too late for that. */
+    /** Cancels an operation. An {@link AgentProblemException} if it is too late for that. */
     public OperationView cancelOperation(String id) throws AgentException {
-        return call(new BasicClassicHttpRequest("DELETE", Routes.operation(id)), NOTHING, OperationView.class);
+        return call(new BasicClassicHttpRequest("DELETE", Routes.operation(id)), NO_BODY, OperationView.class);
     }
 
     /** Every event of an operation, from the first one on. */
-    public EventStream<OperationEvent> followOperation(String id, Duration idle) throws AgentException {
-        return follow(Routes.operationEvents(id), OperationEvent.class, idle);
+    public EventStream<OperationEvent> followOperation(String id, Duration idleTimeout) throws AgentException {
+        return follow(Routes.operationEvents(id), OperationEvent.class, idleTimeout);
     }
 
     /**
@@ -154,7 +154,7 @@ public final class AgentClient {
         return post(Routes.ROLLOUTS, request, Optional.of(idempotencyKey), RolloutView.class);
     }
 
-    /** The rollout that runs, or the one that ended last; an {@link AgentProblem} if there was none. */
+    /** The rollout that runs, or the one that ended last; an {@link AgentProblemException} if there was none. */
     public RolloutView rollout() throws AgentException {
         return get(Routes.ROLLOUT, RolloutView.class);
     }
@@ -180,8 +180,8 @@ public final class AgentClient {
     }
 
     /** The current rollout now, and after each change. */
-    public EventStream<RolloutView> followRollout(Duration idle) throws AgentException {
-        return follow(Routes.ROLLOUT_EVENTS, RolloutView.class, idle);
+    public EventStream<RolloutView> followRollout(Duration idleTimeout) throws AgentException {
+        return follow(Routes.ROLLOUT_EVENTS, RolloutView.class, idleTimeout);
     }
 
     public BackupsView backups() throws AgentException {
@@ -191,32 +191,32 @@ public final class AgentClient {
     /**
      * Begins to make a backup, or to verify the existing ones. The task in {@link #backups} shows when it has ended.
      */
-    public BackupsView beginBackup(BackupRequest request) throws AgentException {
+    public BackupsView startBackup(BackupRequest request) throws AgentException {
         return post(Routes.BACKUPS, request, Optional.empty(), BackupsView.class);
     }
 
     /** The keys, in the order of their bytes. */
-    public DataStream keys(DataQuery query, Duration idle) throws AgentException {
-        return data(Routes.KEYS + query, idle);
+    public DataStream keys(DataQuery query, Duration idleTimeout) throws AgentException {
+        return data(Routes.KEYS + query, idleTimeout);
     }
 
     /** One key, as a list with one element or none. */
-    public DataStream key(byte[] key, DataQuery query, Duration idle) throws AgentException {
-        return data(Routes.key(key) + query, idle);
+    public DataStream key(byte[] key, DataQuery query, Duration idleTimeout) throws AgentException {
+        return data(Routes.key(key) + query, idleTimeout);
     }
 
     /** How many keys and bytes there are under each prefix, the largest first. */
-    public DataStream tables(DataQuery query, Duration idle) throws AgentException {
-        return data(Routes.TABLES + query, idle);
+    public DataStream tables(DataQuery query, Duration idleTimeout) throws AgentException {
+        return data(Routes.TABLES + query, idleTimeout);
     }
 
-    public DataStream leases(DataQuery query, Duration idle) throws AgentException {
-        return data(Routes.LEASES + query, idle);
+    public DataStream leases(DataQuery query, Duration idleTimeout) throws AgentException {
+        return data(Routes.LEASES + query, idleTimeout);
     }
 
     /** Every change, until the stream is closed. */
-    public DataStream watch(DataQuery query, Duration idle) throws AgentException {
-        return data(Routes.WATCH + query, idle);
+    public DataStream watch(DataQuery query, Duration idleTimeout) throws AgentException {
+        return data(Routes.WATCH + query, idleTimeout);
     }
 
     public UsersView users() throws AgentException {
@@ -232,10 +232,10 @@ public final class AgentClient {
      *
      * @param member its name or id; empty for the agent's own member
      */
-    public Download snapshot(String member, Duration idle) throws AgentException {
-        String which =
-                member.isEmpty() ? "" : "?member=" + Routes.percentEncoded(member.getBytes(StandardCharsets.UTF_8));
-        return new Download(ask(get(Routes.SNAPSHOT + which), NOTHING, Routes.OCTETS), idle);
+    public Download snapshot(String member, Duration idleTimeout) throws AgentException {
+        String query =
+                member.isEmpty() ? "" : "?member=" + Routes.percentEncode(member.getBytes(StandardCharsets.UTF_8));
+        return new Download(send(get(Routes.SNAPSHOT + query), NO_BODY, Routes.OCTET_STREAM), idleTimeout);
     }
 
     private static ClassicHttpRequest get(String path) {
@@ -243,47 +243,49 @@ public final class AgentClient {
     }
 
     private <T extends Record> T get(String path, Class<T> type) throws AgentException {
-        return call(get(path), NOTHING, type);
+        return call(get(path), NO_BODY, type);
     }
 
     private <T extends Record> T post(String path, Record body, Optional<String> key, Class<T> type)
             throws AgentException {
         ClassicHttpRequest request = new BasicClassicHttpRequest("POST", path);
         key.ifPresent(value -> request.addHeader(Routes.IDEMPOTENCY_KEY, value));
-        return call(request, Messages.bytes(body), type);
+        return call(request, Messages.toBytes(body), type);
     }
 
     private <T extends Record> T call(ClassicHttpRequest request, byte[] json, Class<T> type) throws AgentException {
-        try (Exchange exchange = ask(request, json, Routes.JSON)) {
+        try (Exchange exchange = send(request, json, Routes.JSON)) {
             return read(exchange, type);
         }
     }
 
-    private <T extends Record> EventStream<T> follow(String path, Class<T> type, Duration idle) throws AgentException {
-        Exchange exchange = ask(get(path), NOTHING, Routes.JSON_LINES);
-        return new EventStream<>(exchange, line -> Messages.read(line, type), idle, LONGEST_EVENT);
+    private <T extends Record> EventStream<T> follow(String path, Class<T> type, Duration idleTimeout)
+            throws AgentException {
+        Exchange exchange = send(get(path), NO_BODY, Routes.JSON_LINES);
+        return new EventStream<>(exchange, line -> Messages.read(line, type), idleTimeout, MAX_EVENT_BYTES);
     }
 
-    private DataStream data(String path, Duration idle) throws AgentException {
-        return new DataStream(ask(get(path), NOTHING, Routes.JSON_LINES), idle);
+    private DataStream data(String path, Duration idleTimeout) throws AgentException {
+        return new DataStream(send(get(path), NO_BODY, Routes.JSON_LINES), idleTimeout);
     }
 
     /**
      * Sends a request and returns the answer, whose body is yet to be read. Throws if the answer has another media
      * type.
      */
-    private Exchange ask(ClassicHttpRequest request, byte[] json, String wanted) throws AgentException {
-        request.addHeader("Accept", wanted + ", " + Routes.PROBLEM_JSON);
+    private Exchange send(ClassicHttpRequest request, byte[] json, String expectedType) throws AgentException {
+        request.addHeader("Accept", expectedType + ", " + Routes.PROBLEM_JSON);
         Exchange exchange = new Exchange(transport, transport.connect(timeout), request, json);
         try {
-            String found = exchange.mediaType();
+            String actualType = exchange.mediaType();
             int status = exchange.status();
-            if (found.equals(Routes.PROBLEM_JSON)) {
-                throw new AgentProblem(read(exchange, Problem.class));
+            if (actualType.equals(Routes.PROBLEM_JSON)) {
+                throw new AgentProblemException(read(exchange, Problem.class));
             }
-            if (!found.equals(wanted) || (status > 299 && status != UNAVAILABLE)) {
+            if (!actualType.equals(expectedType) || (status > 299 && status != HTTP_UNAVAILABLE)) {
                 throw exchange.protocolError("answered with status " + status + " and "
-                        + (found.isEmpty() ? "no media type" : found) + ", where " + wanted + " was asked for");
+                        + (actualType.isEmpty() ? "no media type" : actualType) + ", where " + expectedType
+                        + " was asked for");
             }
             return exchange;
         } catch (AgentException e) {
@@ -294,14 +296,14 @@ public final class AgentClient {
 
     private static <T extends Record> T read(Exchange exchange, Class<T> type) throws AgentException {
         try {
-            byte[] body = exchange.body().readNBytes(LARGEST_ANSWER + 1);
-            if (body.length > LARGEST_ANSWER) {
-                throw exchange.protocolError("answered with more than " + LARGEST_ANSWER + " bytes");
+            byte[] body = exchange.body().readNBytes(MAX_RESPONSE_BYTES + 1);
+            if (body.length > MAX_RESPONSE_BYTES) {
+                throw exchange.protocolError("answered with more than " + MAX_RESPONSE_BYTES + " bytes");
             }
             return Messages.read(body, type);
         } catch (IOException e) {
             throw exchange.failure(e);
-        } catch (MalformedMessage e) {
+        } catch (MalformedMessageException e) {
             throw exchange.protocolError("sent what cannot be read: " + e.getMessage());
         }
     }

@@ -4,7 +4,7 @@ import org.jspecify.annotations.Nullable;
 
 /** A call to an agent failed. */
 public abstract sealed class AgentException extends Exception
-        permits AgentUnreachable, AgentProblem, AgentProtocolError {
+        permits AgentUnreachableException, AgentProblemException, AgentProtocolException {
 
     private static final long serialVersionUID = 1;
 

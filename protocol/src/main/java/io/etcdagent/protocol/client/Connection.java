@@ -32,17 +32,17 @@ final class Connection implements AutoCloseable {
     /** By {@link System#nanoTime}. Such times are compared by their difference, because they may overflow. */
     private long deadline;
 
-    private boolean late;
+    private boolean timedOut;
 
     /** When the timer looks at the deadline next. */
-    private long alarm;
+    private long nextWakeUp;
 
     private Connection(SocketChannel channel, Duration timeout) {
         this.channel = channel;
         this.in = Channels.newInputStream(channel);
         this.out = Channels.newOutputStream(channel);
         this.deadline = System.nanoTime() + timeout.toNanos();
-        this.alarm = deadline;
+        this.nextWakeUp = deadline;
     }
 
     /**
@@ -51,7 +51,7 @@ final class Connection implements AutoCloseable {
      * @param timeout for this and for all that follows, until another one is set
      * @throws SocketTimeoutException if there is no connection within it
      */
-    static Connection to(SocketAddress address, Duration timeout) throws IOException {
+    static Connection open(SocketAddress address, Duration timeout) throws IOException {
         boolean local = address instanceof UnixDomainSocketAddress;
         Connection connection =
                 new Connection(local ? SocketChannel.open(StandardProtocolFamily.UNIX) : SocketChannel.open(), timeout);
@@ -63,34 +63,34 @@ final class Connection implements AutoCloseable {
             return connection;
         } catch (IOException failure) {
             connection.close();
-            throw connection.isLate() ? new SocketTimeoutException("no connection in time") : failure;
+            throw connection.hasTimedOut() ? new SocketTimeoutException("no connection in time") : failure;
         }
     }
 
     private synchronized void closeAtDeadline() {
         try {
             while (channel.isOpen() && deadline - System.nanoTime() > 0) {
-                alarm = deadline;
+                nextWakeUp = deadline;
                 TimeUnit.NANOSECONDS.timedWait(this, deadline - System.nanoTime());
             }
         } catch (InterruptedException nobodyElseKnowsThisThread) {
             Thread.currentThread().interrupt();
         }
-        late = channel.isOpen();
+        timedOut = channel.isOpen();
         close();
     }
 
     /** Sets a new deadline, counted from now. This is cheap, because it is done for every read of a stream. */
     synchronized void setTimeout(Duration timeout) {
         deadline = System.nanoTime() + timeout.toNanos();
-        if (deadline - alarm < 0) {
+        if (deadline - nextWakeUp < 0) {
             notifyAll();
         }
     }
 
     /** Whether the timer closed it at its deadline. */
-    synchronized boolean isLate() {
-        return late;
+    synchronized boolean hasTimedOut() {
+        return timedOut;
     }
 
     /** The socket below TLS. */
@@ -99,7 +99,7 @@ final class Connection implements AutoCloseable {
     }
 
     /** Reads and writes through TLS from now on. */
-    void secure(Socket tls) throws IOException {
+    void upgradeToTls(Socket tls) throws IOException {
         in = tls.getInputStream();
         out = tls.getOutputStream();
     }

@@ -11,13 +11,13 @@ public final class DataQuery {
         this.parameters = parameters;
     }
 
-    public static DataQuery everything() {
+    public static DataQuery all() {
         return new DataQuery("");
     }
 
     /** Only keys that begin with these bytes. */
     public DataQuery prefix(byte[] prefix) {
-        return with("prefix=" + Routes.percentEncoded(prefix));
+        return with("prefix=" + Routes.percentEncode(prefix));
     }
 
     /** At this revision instead of the newest. For a watch, the changes from this revision on. */

@@ -1,9 +1,9 @@
 package io.etcdagent.protocol.client;
 
 import io.etcdagent.protocol.InspectLine;
-import io.etcdagent.protocol.InspectLine.InspectHead;
+import io.etcdagent.protocol.InspectLine.InspectHeader;
 import io.etcdagent.protocol.Problem;
-import io.etcdagent.protocol.json.MalformedMessage;
+import io.etcdagent.protocol.json.MalformedMessageException;
 import io.etcdagent.protocol.json.Messages;
 import java.io.EOFException;
 import java.time.Duration;
@@ -16,49 +16,49 @@ import java.util.Optional;
 public final class DataStream implements AutoCloseable {
 
     /** Enough for the largest value that an agent reads from etcd, in base64, and for the rest of its line. */
-    private static final int LONGEST_LINE = 8 << 20;
+    private static final int MAX_LINE_BYTES = 8 << 20;
 
     private final Exchange exchange;
     private final EventStream<InspectLine> lines;
-    private final InspectHead head;
+    private final InspectHeader header;
 
     /** @param exchange closed together with this stream, or if this constructor fails */
-    DataStream(Exchange exchange, Duration idle) throws AgentException {
+    DataStream(Exchange exchange, Duration idleTimeout) throws AgentException {
         this.exchange = exchange;
-        this.lines = new EventStream<>(exchange, DataStream::line, idle, LONGEST_LINE);
+        this.lines = new EventStream<>(exchange, DataStream::parseLine, idleTimeout, MAX_LINE_BYTES);
         try {
-            InspectHead found = next().head();
-            if (found == null) {
+            InspectHeader firstHeader = next().header();
+            if (firstHeader == null) {
                 throw exchange.protocolError("sent an answer without a head");
             }
-            this.head = found;
+            this.header = firstHeader;
         } catch (AgentException e) {
             lines.close();
             throw e;
         }
     }
 
-    private static InspectLine line(byte[] json) throws MalformedMessage {
-        Optional<InspectLine> key = KeyLine.read(json);
+    private static InspectLine parseLine(byte[] json) throws MalformedMessageException {
+        Optional<InspectLine> key = KeyLineParser.parse(json);
         return key.isPresent() ? key.get() : Messages.read(json, InspectLine.class);
     }
 
     /** The source of the answer. */
-    public InspectHead head() {
-        return head;
+    public InspectHeader header() {
+        return header;
     }
 
     /**
      * Waits for the next line. The last one has the end.
      *
-     * @throws AgentProblem if the agent could not complete the answer, with the reason
-     * @throws AgentUnreachable if the answer ends too early, without a reason
+     * @throws AgentProblemException if the agent could not complete the answer, with the reason
+     * @throws AgentUnreachableException if the answer ends too early, without a reason
      */
     public InspectLine next() throws AgentException {
         InspectLine line = lines.next().orElseThrow(() -> exchange.failure(new EOFException()));
         Problem problem = line.problem();
         if (problem != null) {
-            throw new AgentProblem(problem);
+            throw new AgentProblemException(problem);
         }
         return line;
     }

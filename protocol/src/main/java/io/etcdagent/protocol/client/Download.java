@@ -10,13 +10,13 @@ public final class Download implements AutoCloseable {
     private final Exchange exchange;
     private final InputStream body;
 
-    Download(Exchange exchange, Duration idle) {
+    Download(Exchange exchange, Duration idleTimeout) {
         this.exchange = exchange;
-        this.body = exchange.body(idle);
+        this.body = exchange.body(idleTimeout);
     }
 
     /** The total number of bytes, as the agent announced it; negative if it did not. */
-    public long bytes() {
+    public long contentLength() {
         return exchange.length();
     }
 
@@ -24,11 +24,11 @@ public final class Download implements AutoCloseable {
      * Waits for the next bytes.
      *
      * @return how many bytes were written to the beginning of the array; -1 after the last one
-     * @throws AgentUnreachable if the connection is lost before the end, or if nothing arrives within the idle limit
+     * @throws AgentUnreachableException if the connection is lost before the end, or if nothing arrives within the idle limit
      */
-    public int read(byte[] into) throws AgentException {
+    public int read(byte[] buffer) throws AgentException {
         try {
-            return body.read(into);
+            return body.read(buffer);
         } catch (IOException e) {
             throw exchange.failure(e);
         }

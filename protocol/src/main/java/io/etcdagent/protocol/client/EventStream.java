@@ -1,6 +1,6 @@
 package io.etcdagent.protocol.client;
 
-import io.etcdagent.protocol.json.MalformedMessage;
+import io.etcdagent.protocol.json.MalformedMessageException;
 import java.io.IOException;
 import java.io.InputStream;
 import java.nio.charset.StandardCharsets;
@@ -15,33 +15,33 @@ import org.apache.hc.core5.util.CharArrayBuffer;
  */
 public final class EventStream<T extends Record> implements AutoCloseable {
 
-    private static final int BUFFER = 64 * 1024;
+    private static final int BUFFER_SIZE = 64 * 1024;
 
     private final Exchange exchange;
-    private final Reader<T> reader;
+    private final LineParser<T> parser;
     private final InputStream body;
     private final SessionInputBufferImpl lines;
     private volatile boolean closed;
 
     /** Turns a line into a message. */
-    interface Reader<T> {
-        T read(byte[] line) throws MalformedMessage;
+    interface LineParser<T> {
+        T read(byte[] line) throws MalformedMessageException;
     }
 
-    /** @param longest bytes that a line may have */
-    EventStream(Exchange exchange, Reader<T> reader, Duration idle, int longest) {
+    /** @param maxLineBytes bytes that a line may have */
+    EventStream(Exchange exchange, LineParser<T> parser, Duration idleTimeout, int maxLineBytes) {
         this.exchange = exchange;
-        this.reader = reader;
-        this.body = exchange.body(idle);
-        this.lines = new SessionInputBufferImpl(BUFFER, longest);
+        this.parser = parser;
+        this.body = exchange.body(idleTimeout);
+        this.lines = new SessionInputBufferImpl(BUFFER_SIZE, maxLineBytes);
     }
 
     /**
      * Waits for the next event.
      *
      * @return empty if the agent has ended the stream, or if it was closed here
-     * @throws AgentUnreachable if the connection is lost, or if nothing arrives within the idle limit
-     * @throws AgentProtocolError if a line is no event
+     * @throws AgentUnreachableException if the connection is lost, or if nothing arrives within the idle limit
+     * @throws AgentProtocolException if a line is no event
      */
     public Optional<T> next() throws AgentException {
         // Each character is one byte, whatever the encoding of the line.
@@ -52,8 +52,8 @@ public final class EventStream<T extends Record> implements AutoCloseable {
                     return Optional.empty();
                 }
             }
-            return Optional.of(reader.read(line.toString().getBytes(StandardCharsets.ISO_8859_1)));
-        } catch (MessageConstraintException | MalformedMessage e) {
+            return Optional.of(parser.read(line.toString().getBytes(StandardCharsets.ISO_8859_1)));
+        } catch (MessageConstraintException | MalformedMessageException e) {
             throw exchange.protocolError("sent a line that cannot be read: " + e.getMessage());
         } catch (IOException e) {
             if (closed) {

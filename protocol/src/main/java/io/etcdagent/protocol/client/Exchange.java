@@ -1,7 +1,7 @@
 package io.etcdagent.protocol.client;
 
 import io.etcdagent.protocol.Routes;
-import io.etcdagent.protocol.client.AgentUnreachable.Reason;
+import io.etcdagent.protocol.client.AgentUnreachableException.Reason;
 import java.io.EOFException;
 import java.io.FilterInputStream;
 import java.io.IOException;
@@ -28,16 +28,16 @@ import org.apache.hc.core5.http.impl.io.SessionOutputBufferImpl;
 /** One request and its answer, on a connection of its own. The head of the answer has arrived, the body may not. */
 final class Exchange implements AutoCloseable {
 
-    private static final int BUFFER = 8 * 1024;
+    private static final int BUFFER_SIZE = 8 * 1024;
     private static final Http1Config LIMITS = Http1Config.custom()
-            .setMaxLineLength(BUFFER)
+            .setMaxLineLength(BUFFER_SIZE)
             .setMaxHeaderCount(64)
             .setMaxEmptyLineCount(1)
             .build();
 
-    private final Transport agent;
+    private final Transport transport;
     private final Connection connection;
-    private final ClassicHttpResponse head;
+    private final ClassicHttpResponse response;
     private final long length;
     private final InputStream body;
 
@@ -47,23 +47,24 @@ final class Exchange implements AutoCloseable {
      * @param connection closed together with the exchange, or if this fails
      * @param json the body, empty for none
      */
-    Exchange(Transport agent, Connection connection, ClassicHttpRequest request, byte[] json) throws AgentException {
-        this.agent = agent;
+    Exchange(Transport transport, Connection connection, ClassicHttpRequest request, byte[] json)
+            throws AgentException {
+        this.transport = transport;
         this.connection = connection;
         InputStream in = connection.in();
-        SessionInputBufferImpl buffer = new SessionInputBufferImpl(BUFFER, BUFFER);
+        SessionInputBufferImpl buffer = new SessionInputBufferImpl(BUFFER_SIZE, BUFFER_SIZE);
         try {
             send(request, json, connection.out());
-            ClassicHttpResponse answer = new DefaultHttpResponseParser(LIMITS).parse(buffer, in);
-            if (answer == null) {
+            ClassicHttpResponse parsed = new DefaultHttpResponseParser(LIMITS).parse(buffer, in);
+            if (parsed == null) {
                 throw new EOFException();
             }
-            this.head = answer;
-            this.length = DefaultContentLengthStrategy.INSTANCE.determineLength(answer);
+            this.response = parsed;
+            this.length = DefaultContentLengthStrategy.INSTANCE.determineLength(parsed);
             this.body = body(length, buffer, in);
         } catch (HttpException | IOException e) {
             connection.close();
-            throw failure(e, agent.closedWithoutAnswer());
+            throw failure(e, transport.earlyCloseReason());
         }
     }
 
@@ -74,7 +75,7 @@ final class Exchange implements AutoCloseable {
             request.addHeader("Content-Type", Routes.JSON);
             request.addHeader("Content-Length", json.length);
         }
-        SessionOutputBufferImpl buffer = new SessionOutputBufferImpl(BUFFER);
+        SessionOutputBufferImpl buffer = new SessionOutputBufferImpl(BUFFER_SIZE);
         try {
             new DefaultHttpRequestWriter().write(request, buffer, out);
             buffer.write(json, out);
@@ -95,12 +96,12 @@ final class Exchange implements AutoCloseable {
     }
 
     int status() {
-        return head.getCode();
+        return response.getCode();
     }
 
     /** The answer's media type without its parameters; empty if it names none. */
     String mediaType() {
-        Header header = head.getFirstHeader("Content-Type");
+        Header header = response.getFirstHeader("Content-Type");
         return header == null ? "" : header.getValue().split(";", 2)[0].strip().toLowerCase(Locale.ROOT);
     }
 
@@ -118,12 +119,12 @@ final class Exchange implements AutoCloseable {
      * The body, which may take any time. A read fails only if nothing arrives for the time {@code idle}. While nobody
      * reads, no time limit applies.
      */
-    InputStream body(Duration idle) {
+    InputStream body(Duration idleTimeout) {
         connection.setTimeout(Connection.NO_TIMEOUT);
         return new FilterInputStream(body) {
             @Override
             public int read(byte[] target, int offset, int length) throws IOException {
-                connection.setTimeout(idle);
+                connection.setTimeout(idleTimeout);
                 try {
                     return in.read(target, offset, length);
                 } finally {
@@ -141,24 +142,25 @@ final class Exchange implements AutoCloseable {
 
     /** Turns a failure to read the body into one that says what is wrong with the agent. */
     AgentException failure(IOException failure) {
-        return failure(failure, Reason.BROKEN);
+        return failure(failure, Reason.CONNECTION_LOST);
     }
 
-    /** @param lost the reason to report if the connection was lost */
-    private AgentException failure(Exception failure, Reason lost) {
-        if (connection.isLate()) {
-            return new AgentUnreachable(Reason.TIMED_OUT, agent.name(), null);
+    /** @param disconnectReason the reason to report if the connection was lost */
+    private AgentException failure(Exception failure, Reason disconnectReason) {
+        if (connection.hasTimedOut()) {
+            return new AgentUnreachableException(Reason.TIMED_OUT, transport.name(), null);
         }
         if (failure instanceof HttpException || failure instanceof MessageConstraintException) {
-            return new AgentProtocolError(
-                    "what answers at " + agent.name() + " is not an etcd-agent: " + failure.getMessage(), failure);
+            return new AgentProtocolException(
+                    "what answers at " + transport.name() + " is not an etcd-agent: " + failure.getMessage(), failure);
         }
         // If the connection was lost, the message of the HTTP library does not help an operator.
-        return new AgentUnreachable(lost, agent.name(), lost == Reason.BROKEN ? null : failure);
+        return new AgentUnreachableException(
+                disconnectReason, transport.name(), disconnectReason == Reason.CONNECTION_LOST ? null : failure);
     }
 
-    /** @param did what the agent did wrong, as the end of a sentence that begins with the agent */
-    AgentProtocolError protocolError(String did) {
-        return new AgentProtocolError("the agent at " + agent.name() + ' ' + did, null);
+    /** @param problem what the agent did wrong, as the end of a sentence that begins with the agent */
+    AgentProtocolException protocolError(String problem) {
+        return new AgentProtocolException("the agent at " + transport.name() + ' ' + problem, null);
     }
 }

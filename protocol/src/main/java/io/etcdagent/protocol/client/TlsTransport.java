@@ -1,7 +1,7 @@
 package io.etcdagent.protocol.client;
 
-import io.etcdagent.protocol.client.AgentUnreachable.Reason;
-import io.etcdagent.protocol.tls.CertifiedKey;
+import io.etcdagent.protocol.client.AgentUnreachableException.Reason;
+import io.etcdagent.protocol.tls.KeyManagers;
 import io.etcdagent.protocol.tls.PemFile;
 import io.etcdagent.protocol.tls.TlsFilesException;
 import java.io.IOException;
@@ -45,11 +45,11 @@ public final class TlsTransport extends Transport {
 
     /** A context that presents this certificate, and trusts only these authorities. */
     static SSLContext context(Path cert, Path key, Path cacert) throws TlsFilesException {
-        KeyManagerFactory own = CertifiedKey.read(new PemFile(cert), new PemFile(key));
-        X509TrustManager others = new PemFile(cacert).trustManager();
+        KeyManagerFactory keyManagers = KeyManagers.read(new PemFile(cert), new PemFile(key));
+        X509TrustManager trustManager = new PemFile(cacert).trustManager();
         try {
             SSLContext context = SSLContext.getInstance("TLS");
-            context.init(own.getKeyManagers(), new TrustManager[] {others}, null);
+            context.init(keyManagers.getKeyManagers(), new TrustManager[] {trustManager}, null);
             return context;
         } catch (GeneralSecurityException e) {
             throw new TlsFilesException(cert, "TLS cannot be set up with it: " + e.getMessage(), e);
@@ -62,40 +62,42 @@ public final class TlsTransport extends Transport {
     }
 
     @Override
-    Connection connect(Duration timeout) throws AgentUnreachable {
-        InetSocketAddress to = new InetSocketAddress(address.host(), address.port());
-        if (to.isUnresolved()) {
+    Connection connect(Duration timeout) throws AgentUnreachableException {
+        InetSocketAddress socketAddress = new InetSocketAddress(address.host(), address.port());
+        if (socketAddress.isUnresolved()) {
             throw unreachable(Reason.UNKNOWN_HOST, null);
         }
         Connection connection;
         try {
-            connection = Connection.to(to, timeout);
+            connection = Connection.open(socketAddress, timeout);
         } catch (SocketTimeoutException late) {
             throw unreachable(Reason.TIMED_OUT, null);
         } catch (ConnectException refused) {
             throw unreachable(Reason.NOT_LISTENING, refused);
         } catch (IOException failure) {
-            throw unreachable(Reason.NO_WAY, failure);
+            throw unreachable(Reason.HOST_UNREACHABLE, failure);
         }
         try {
             handshake(connection);
             return connection;
         } catch (IOException failure) {
             connection.close();
-            throw connection.isLate() ? unreachable(Reason.TIMED_OUT, null) : unreachable(reason(failure), failure);
+            throw connection.hasTimedOut()
+                    ? unreachable(Reason.TIMED_OUT, null)
+                    : unreachable(reason(failure), failure);
         }
     }
 
     private static Reason reason(IOException failure) {
         for (Throwable cause = failure; cause != null; cause = cause.getCause()) {
             if (cause instanceof GeneralSecurityException) {
-                return Reason.UNTRUSTED;
+                return Reason.SERVER_CERTIFICATE_UNTRUSTED;
             } else if (cause instanceof SocketException) {
                 // An agent that refuses the certificate closes the connection while the client is still sending.
-                return Reason.CERTIFICATE_REFUSED;
+                return Reason.CLIENT_CERTIFICATE_REJECTED;
             }
         }
-        return Reason.NO_TLS;
+        return Reason.TLS_HANDSHAKE_FAILED;
     }
 
     private void handshake(Connection connection) throws IOException {
@@ -107,7 +109,7 @@ public final class TlsTransport extends Transport {
         parameters.setEndpointIdentificationAlgorithm("HTTPS");
         tls.setSSLParameters(parameters);
         tls.startHandshake();
-        connection.secure(tls);
+        connection.upgradeToTls(tls);
     }
 
     /**
@@ -115,11 +117,11 @@ public final class TlsTransport extends Transport {
      * lost.
      */
     @Override
-    Reason closedWithoutAnswer() {
-        return Reason.CERTIFICATE_REFUSED;
+    Reason earlyCloseReason() {
+        return Reason.CLIENT_CERTIFICATE_REJECTED;
     }
 
-    private AgentUnreachable unreachable(Reason reason, @Nullable Throwable cause) {
-        return new AgentUnreachable(reason, name(), cause);
+    private AgentUnreachableException unreachable(Reason reason, @Nullable Throwable cause) {
+        return new AgentUnreachableException(reason, name(), cause);
     }
 }

@@ -1,6 +1,6 @@
 package io.etcdagent.protocol.client;
 
-import io.etcdagent.protocol.client.AgentUnreachable.Reason;
+import io.etcdagent.protocol.client.AgentUnreachableException.Reason;
 import java.time.Duration;
 
 /** How to connect to one agent. */
@@ -12,12 +12,12 @@ public abstract sealed class Transport permits UnixSocketTransport, TlsTransport
     /**
      * Opens a connection that is ready for a request.
      *
-     * @throws AgentUnreachable if there is none within the timeout
+     * @throws AgentUnreachableException if there is none within the timeout
      */
-    abstract Connection connect(Duration timeout) throws AgentUnreachable;
+    abstract Connection connect(Duration timeout) throws AgentUnreachableException;
 
     /** The reason to report if an agent closes a connection before it has sent anything. */
-    Reason closedWithoutAnswer() {
-        return Reason.BROKEN;
+    Reason earlyCloseReason() {
+        return Reason.CONNECTION_LOST;
     }
 }

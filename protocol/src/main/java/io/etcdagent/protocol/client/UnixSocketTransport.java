@@ -1,6 +1,6 @@
 package io.etcdagent.protocol.client;
 
-import io.etcdagent.protocol.client.AgentUnreachable.Reason;
+import io.etcdagent.protocol.client.AgentUnreachableException.Reason;
 import java.io.IOException;
 import java.net.BindException;
 import java.net.ConnectException;
@@ -25,12 +25,12 @@ public final class UnixSocketTransport extends Transport {
     }
 
     @Override
-    Connection connect(Duration timeout) throws AgentUnreachable {
+    Connection connect(Duration timeout) throws AgentUnreachableException {
         try {
-            return Connection.to(UnixDomainSocketAddress.of(path), timeout);
+            return Connection.open(UnixDomainSocketAddress.of(path), timeout);
         } catch (IOException failure) {
             Reason reason = reason(failure);
-            throw new AgentUnreachable(reason, name(), reason == Reason.BROKEN ? failure : null);
+            throw new AgentUnreachableException(reason, name(), reason == Reason.CONNECTION_LOST ? failure : null);
         }
     }
 
@@ -42,10 +42,10 @@ public final class UnixSocketTransport extends Transport {
         if (failure instanceof SocketTimeoutException) {
             return Reason.BUSY;
         } else if (failure instanceof ConnectException) {
-            return Reason.REFUSED;
+            return Reason.SOCKET_REFUSED;
         } else if (failure instanceof BindException) {
-            return Reason.DENIED;
+            return Reason.PERMISSION_DENIED;
         }
-        return Files.exists(path) ? Reason.BROKEN : Reason.MISSING;
+        return Files.exists(path) ? Reason.CONNECTION_LOST : Reason.SOCKET_MISSING;
     }
 }

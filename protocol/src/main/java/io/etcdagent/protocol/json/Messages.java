@@ -7,7 +7,7 @@ import io.avaje.json.JsonReader;
 import io.avaje.json.JsonWriter;
 import io.avaje.jsonb.JsonType;
 import io.avaje.jsonb.Jsonb;
-import io.etcdagent.protocol.Word;
+import io.etcdagent.protocol.WireEnum;
 import java.lang.reflect.RecordComponent;
 import java.lang.reflect.Type;
 import java.nio.charset.StandardCharsets;
@@ -34,8 +34,8 @@ public final class Messages {
 
     // One instance of each for the whole process: all instances share lists that grow with each new one, and that are
     // not thread-safe.
-    private static final Jsonb LENIENT = library(false);
-    private static final Jsonb STRICT = library(true);
+    private static final Jsonb LENIENT = createJsonb(false);
+    private static final Jsonb STRICT = createJsonb(true);
 
     private static final Map<Class<?>, List<RecordComponent>> COMPONENTS = new ConcurrentHashMap<>();
 
@@ -44,42 +44,42 @@ public final class Messages {
 
     private Messages() {}
 
-    private static Jsonb library(boolean strict) {
+    private static Jsonb createJsonb(boolean strict) {
         return Jsonb.builder()
                 .serializeNulls(false)
                 .serializeEmpty(true)
                 .failOnUnknown(strict)
-                .add(Messages::adapterOfWords)
+                .add(Messages::wireEnumAdapter)
                 .build();
     }
 
     /** The message on one line, in UTF-8, without a line end. */
-    public static byte[] bytes(Record message) {
-        return written(message).toJsonBytes(message);
+    public static byte[] toBytes(Record message) {
+        return jsonType(message).toJsonBytes(message);
     }
 
     /** The message on one line, without a line end. */
-    public static String compact(Record message) {
-        return written(message).toJson(message);
+    public static String toJson(Record message) {
+        return jsonType(message).toJson(message);
     }
 
     /** The message over several lines, for people; without a line end after the last. */
-    public static String pretty(Record message) {
-        return written(message).toJsonPretty(message);
+    public static String toPrettyJson(Record message) {
+        return jsonType(message).toJsonPretty(message);
     }
 
     @SuppressWarnings("unchecked")
-    private static JsonType<Record> written(Record message) {
+    private static JsonType<Record> jsonType(Record message) {
         return (JsonType<Record>) LENIENT.type(message.getClass());
     }
 
     /**
      * Reads a text that consists of one message. Unknown fields are skipped, as the reader of an answer must do.
      *
-     * @throws MalformedMessage if the text is not JSON, continues after the message, or lacks a field that is not
+     * @throws MalformedMessageException if the text is not JSON, continues after the message, or lacks a field that is not
      *     nullable
      */
-    public static <T extends Record> T read(byte[] json, Class<T> type) throws MalformedMessage {
+    public static <T extends Record> T read(byte[] json, Class<T> type) throws MalformedMessageException {
         return read(LENIENT, json, type);
     }
 
@@ -87,12 +87,12 @@ public final class Messages {
      * Like {@link #read(byte[], Class)}, but refuses unknown fields. That is for requests: a misspelt {@code dryRun}
      * must not be ignored.
      */
-    public static <T extends Record> T readStrictly(byte[] json, Class<T> type) throws MalformedMessage {
+    public static <T extends Record> T readStrict(byte[] json, Class<T> type) throws MalformedMessageException {
         return read(STRICT, json, type);
     }
 
-    private static <T extends Record> T read(Jsonb library, byte[] json, Class<T> type) throws MalformedMessage {
-        T message = parse(library, json, type);
+    private static <T extends Record> T read(Jsonb jsonb, byte[] json, Class<T> type) throws MalformedMessageException {
+        T message = parse(jsonb, json, type);
         if (message == null) {
             throw missing(type.getSimpleName());
         }
@@ -100,10 +100,10 @@ public final class Messages {
         return message;
     }
 
-    private static <T extends Record> @Nullable T parse(Jsonb library, byte[] json, Class<T> type)
-            throws MalformedMessage {
-        try (JsonReader reader = library.reader(json)) {
-            T message = library.type(type).fromJson(reader);
+    private static <T extends Record> @Nullable T parse(Jsonb jsonb, byte[] json, Class<T> type)
+            throws MalformedMessageException {
+        try (JsonReader reader = jsonb.reader(json)) {
+            T message = jsonb.type(type).fromJson(reader);
             int end = position(reader.location(), json.length);
             if (!new String(json, end, json.length - end, StandardCharsets.UTF_8).isBlank()) {
                 throw malformed(end, "more text after the end of the message", null);
@@ -116,8 +116,8 @@ public final class Messages {
                 | ArithmeticException e) {
             // The parser throws its own exception for most mistakes, and the second one for an unknown field. A
             // truncated text or an absurd number can cause the others.
-            String sentence = String.valueOf(e.getMessage());
-            throw malformed(position(sentence, json.length), POSITION.split(sentence, 2)[0].strip(), e);
+            String errorMessage = String.valueOf(e.getMessage());
+            throw malformed(position(errorMessage, json.length), POSITION.split(errorMessage, 2)[0].strip(), e);
         } catch (StackOverflowError e) {
             // The parser skips an unknown field by recursion.
             throw malformed(json.length, "too many levels", e);
@@ -125,22 +125,23 @@ public final class Messages {
     }
 
     /** The position that the text of an exception names. If it names none, the parser had reached the end. */
-    private static int position(String sentence, int end) {
-        Matcher position = POSITION.matcher(sentence);
+    private static int position(String errorMessage, int end) {
+        Matcher position = POSITION.matcher(errorMessage);
         return position.find() ? Math.min(Integer.parseInt(position.group(1)), end) : end;
     }
 
-    private static MalformedMessage malformed(int position, String what, @Nullable Throwable cause) {
-        return new MalformedMessage("not the JSON expected, at byte " + position + ": " + what, cause);
+    private static MalformedMessageException malformed(int position, String problem, @Nullable Throwable cause) {
+        return new MalformedMessageException("not the JSON expected, at byte " + position + ": " + problem, cause);
     }
 
-    private static MalformedMessage missing(String field) {
-        return new MalformedMessage("the field \"" + field + "\" is missing", null);
+    private static MalformedMessageException missing(String field) {
+        return new MalformedMessageException("the field \"" + field + "\" is missing", null);
     }
 
-    private static void checkFields(Record message, String path) throws MalformedMessage {
-        for (RecordComponent component : COMPONENTS.computeIfAbsent(message.getClass(), Messages::componentsOf)) {
-            Object value = valueOf(component, message);
+    private static void checkFields(Record message, String path) throws MalformedMessageException {
+        for (RecordComponent component :
+                COMPONENTS.computeIfAbsent(message.getClass(), Messages::referenceComponents)) {
+            Object value = componentValue(component, message);
             String name = path + component.getName();
             if (value == null && !NULLABLE.computeIfAbsent(component, Messages::isNullable)) {
                 throw missing(name);
@@ -152,7 +153,7 @@ public final class Messages {
         }
     }
 
-    private static void checkElements(List<?> list, String name) throws MalformedMessage {
+    private static void checkElements(List<?> list, String name) throws MalformedMessageException {
         for (int i = 0; i < list.size(); i++) {
             if (list.get(i) == null) {
                 throw missing(name + '[' + i + ']');
@@ -163,7 +164,7 @@ public final class Messages {
         }
     }
 
-    private static List<RecordComponent> componentsOf(Class<?> type) {
+    private static List<RecordComponent> referenceComponents(Class<?> type) {
         return Stream.of(type.getRecordComponents())
                 .filter(component -> !component.getType().isPrimitive())
                 .toList();
@@ -173,7 +174,7 @@ public final class Messages {
         return component.getAnnotatedType().isAnnotationPresent(Nullable.class);
     }
 
-    private static @Nullable Object valueOf(RecordComponent component, Record message) {
+    private static @Nullable Object componentValue(RecordComponent component, Record message) {
         try {
             return component.getAccessor().invoke(message);
         } catch (ReflectiveOperationException e) {
@@ -182,33 +183,33 @@ public final class Messages {
     }
 
     /**
-     * The same adapter for every {@link Word}. The adapters that the library generates fill static tables, and are not
+     * The same adapter for every {@link WireEnum}. The adapters that the library generates fill static tables, and are not
      * thread-safe.
      */
-    private static @Nullable JsonAdapter<?> adapterOfWords(Type type, Jsonb library) {
-        return type instanceof Class<?> words && words.isEnum() && Word.class.isAssignableFrom(words)
-                ? new WordAdapter(Stream.of(words.getEnumConstants())
-                        .map(Word.class::cast)
-                        .collect(Collectors.toMap(Word::word, Function.identity())))
+    private static @Nullable JsonAdapter<?> wireEnumAdapter(Type type, Jsonb jsonb) {
+        return type instanceof Class<?> enumClass && enumClass.isEnum() && WireEnum.class.isAssignableFrom(enumClass)
+                ? new WireEnumAdapter(Stream.of(enumClass.getEnumConstants())
+                        .map(WireEnum.class::cast)
+                        .collect(Collectors.toMap(WireEnum::wireName, Function.identity())))
                 : null;
     }
 
-    private record WordAdapter(Map<String, Word> words) implements JsonAdapter<Word> {
+    private record WireEnumAdapter(Map<String, WireEnum> constants) implements JsonAdapter<WireEnum> {
 
         @Override
-        public void toJson(JsonWriter writer, @Nullable Word value) {
-            writer.value(value == null ? null : value.word());
+        public void toJson(JsonWriter writer, @Nullable WireEnum value) {
+            writer.value(value == null ? null : value.wireName());
         }
 
         @Override
-        public @Nullable Word fromJson(JsonReader reader) {
+        public @Nullable WireEnum fromJson(JsonReader reader) {
             if (reader.isNullValue()) {
                 return null;
             }
-            String word = reader.readString();
-            Word value = words.get(word);
+            String wireName = reader.readString();
+            WireEnum value = constants.get(wireName);
             if (value == null) {
-                throw new JsonDataException("the word " + word + " is not known");
+                throw new JsonDataException("the word " + wireName + " is not known");
             }
             return value;
         }

@@ -30,15 +30,15 @@ import javax.net.ssl.X509TrustManager;
 /**
  * A PEM file with certificates or with a private key.
  *
- * @param refused returns the message for a file that may not be read; it depends on the program, and on its user
+ * @param accessDeniedMessage returns the message for a file that may not be read; it depends on the program, and on its user
  */
-public record PemFile(Path path, UnaryOperator<String> refused) {
+public record PemFile(Path path, UnaryOperator<String> accessDeniedMessage) {
 
-    private static final Pattern KEY =
+    private static final Pattern PRIVATE_KEY_BLOCK =
             Pattern.compile("-----BEGIN ((?:[A-Z]+ )?)PRIVATE KEY-----(.*?)-----END", Pattern.DOTALL);
 
     /** Other parts of a file with certificates. etcd ignores them, but the JDK would take them for certificates. */
-    private static final Pattern NO_CERTIFICATE =
+    private static final Pattern NON_CERTIFICATE_BLOCK =
             Pattern.compile("-----BEGIN [A-Z ]*(?:PRIVATE KEY|PARAMETERS)-----.*?-----END [^-]+-----", Pattern.DOTALL);
 
     /** AlgorithmIdentifier rsaEncryption with its NULL parameter (RFC 8017, appendix A.1). */
@@ -55,18 +55,16 @@ public record PemFile(Path path, UnaryOperator<String> refused) {
     /** All certificates in the file, at least one. */
     public List<X509Certificate> certificates() throws TlsFilesException {
         String text = new String(read(), StandardCharsets.ISO_8859_1);
-        byte[] certificates = NO_CERTIFICATE.matcher(text).replaceAll("").getBytes(StandardCharsets.ISO_8859_1);
+        byte[] pem = NON_CERTIFICATE_BLOCK.matcher(text).replaceAll("").getBytes(StandardCharsets.ISO_8859_1);
         try {
-            List<X509Certificate> found =
-                    CertificateFactory.getInstance("X.509")
-                            .generateCertificates(new ByteArrayInputStream(certificates))
-                            .stream()
+            List<X509Certificate> chain =
+                    CertificateFactory.getInstance("X.509").generateCertificates(new ByteArrayInputStream(pem)).stream()
                             .map(X509Certificate.class::cast)
                             .toList();
-            if (found.isEmpty()) {
+            if (chain.isEmpty()) {
                 throw new TlsFilesException(path, "no PEM certificate in it", null);
             }
-            return found;
+            return chain;
         } catch (CertificateException e) {
             throw new TlsFilesException(path, "not a readable PEM certificate: " + e.getMessage(), e);
         }
@@ -76,14 +74,14 @@ public record PemFile(Path path, UnaryOperator<String> refused) {
     public X509TrustManager trustManager() throws TlsFilesException {
         List<X509Certificate> authorities = certificates();
         try {
-            KeyStore trusted = KeyStore.getInstance(KeyStore.getDefaultType());
-            trusted.load(null, null);
+            KeyStore trustStore = KeyStore.getInstance(KeyStore.getDefaultType());
+            trustStore.load(null, null);
             for (X509Certificate authority : authorities) {
-                trusted.setCertificateEntry("authority-" + trusted.size(), authority);
+                trustStore.setCertificateEntry("authority-" + trustStore.size(), authority);
             }
-            TrustManagerFactory trust = TrustManagerFactory.getInstance("PKIX");
-            trust.init(trusted);
-            return (X509TrustManager) trust.getTrustManagers()[0];
+            TrustManagerFactory factory = TrustManagerFactory.getInstance("PKIX");
+            factory.init(trustStore);
+            return (X509TrustManager) factory.getTrustManagers()[0];
         } catch (GeneralSecurityException | IOException e) {
             throw new TlsFilesException(path, "nobody can be verified with it: " + e.getMessage(), e);
         }
@@ -91,7 +89,7 @@ public record PemFile(Path path, UnaryOperator<String> refused) {
 
     /** The first private key in the file: PKCS#8, PKCS#1 (RSA) or SEC 1 (EC), without a passphrase. */
     public PrivateKey privateKey() throws TlsFilesException {
-        Matcher matcher = KEY.matcher(new String(read(), StandardCharsets.US_ASCII));
+        Matcher matcher = PRIVATE_KEY_BLOCK.matcher(new String(read(), StandardCharsets.US_ASCII));
         if (!matcher.find()) {
             throw new TlsFilesException(path, "no PEM private key in it", null);
         }
@@ -135,13 +133,13 @@ public record PemFile(Path path, UnaryOperator<String> refused) {
 
     /** The curve's identifier from an ECPrivateKey (RFC 5915): version, key, {@code [0]} curve. */
     private static byte[] curve(byte[] key) throws InvalidKeySpecException {
-        int version = key[1] < 0 ? 2 + (key[1] & 0x7f) : 2;
-        int secret = version + 3;
-        int curve = secret + 2 + key[secret + 1];
-        if (curve >= key.length || key[curve] != (byte) 0xa0) {
+        int versionOffset = key[1] < 0 ? 2 + (key[1] & 0x7f) : 2;
+        int keyOffset = versionOffset + 3;
+        int curveOffset = keyOffset + 2 + key[keyOffset + 1];
+        if (curveOffset >= key.length || key[curveOffset] != (byte) 0xa0) {
             throw new InvalidKeySpecException("the EC key does not name its curve");
         }
-        return Arrays.copyOfRange(key, curve + 2, curve + 2 + key[curve + 1]);
+        return Arrays.copyOfRange(key, curveOffset + 2, curveOffset + 2 + key[curveOffset + 1]);
     }
 
     /** An element of ASN.1. Its length is in the fewest octets, as DER requires. */
@@ -168,7 +166,7 @@ public record PemFile(Path path, UnaryOperator<String> refused) {
         } catch (NoSuchFileException e) {
             throw new TlsFilesException(path, "no such file", e);
         } catch (AccessDeniedException e) {
-            throw new TlsFilesException(path, refused.apply(path.toString()), e);
+            throw new TlsFilesException(path, accessDeniedMessage.apply(path.toString()), e);
         } catch (IOException e) {
             throw new TlsFilesException(path, "cannot be read: " + e.getMessage(), e);
         }

@@ -8,7 +8,7 @@ public final class TlsFilesException extends Exception {
 
     private static final long serialVersionUID = 1;
 
-    public TlsFilesException(Path file, String fault, @Nullable Throwable cause) {
-        super(file + ": " + fault, cause);
+    public TlsFilesException(Path file, String problem, @Nullable Throwable cause) {
+        super(file + ": " + problem, cause);
     }
 }

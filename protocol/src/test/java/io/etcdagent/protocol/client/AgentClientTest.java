@@ -16,7 +16,7 @@ import io.etcdagent.protocol.OperationView;
 import io.etcdagent.protocol.Phase;
 import io.etcdagent.protocol.Problem;
 import io.etcdagent.protocol.Problem.ConflictView;
-import io.etcdagent.protocol.client.AgentUnreachable.Reason;
+import io.etcdagent.protocol.client.AgentUnreachableException.Reason;
 import io.etcdagent.protocol.client.ScriptedAgent.Script;
 import io.etcdagent.protocol.json.Messages;
 import java.io.IOException;
@@ -79,13 +79,13 @@ class AgentClientTest {
     }
 
     private static void assertTimesOut(Executable call) {
-        AgentUnreachable failure =
-                assertTimeoutPreemptively(Duration.ofSeconds(60), () -> assertThrows(AgentUnreachable.class, call));
+        AgentUnreachableException failure = assertTimeoutPreemptively(
+                Duration.ofSeconds(60), () -> assertThrows(AgentUnreachableException.class, call));
         assertEquals(Reason.TIMED_OUT, failure.reason());
     }
 
     private static String line(Record message) {
-        return Messages.compact(message) + "\n";
+        return Messages.toJson(message) + "\n";
     }
 
     private static OperationEvent event(long sequence, Phase phase) {
@@ -143,16 +143,16 @@ class AgentClientTest {
                 ScriptedAgent.problem(
                         409, new Problem("/problems/conflict", "Refused", 409, "because", List.of(gate), conflict)),
                 ScriptedAgent.problem(418, new Problem("/problems/of-another-age", "t", 418, "d", null)));
-        AgentProblem refused =
-                assertThrows(AgentProblem.class, () -> client(LONG).gates());
+        AgentProblemException refused =
+                assertThrows(AgentProblemException.class, () -> client(LONG).gates());
         assertEquals("Refused: because", refused.getMessage());
         assertEquals(409, refused.problem().status());
-        assertEquals(AgentProblem.Kind.CONFLICT, refused.kind());
+        assertEquals(AgentProblemException.Kind.CONFLICT, refused.kind());
         assertEquals(List.of(gate), refused.gates());
         assertEquals(Optional.of(conflict), refused.conflict());
-        AgentProblem unknown =
-                assertThrows(AgentProblem.class, () -> client(LONG).gates());
-        assertEquals(AgentProblem.Kind.OTHER, unknown.kind());
+        AgentProblemException unknown =
+                assertThrows(AgentProblemException.class, () -> client(LONG).gates());
+        assertEquals(AgentProblemException.Kind.OTHER, unknown.kind());
         assertEquals(List.of(), unknown.gates());
         assertEquals(Optional.empty(), unknown.conflict());
     }
@@ -183,8 +183,8 @@ class AgentClientTest {
             })
     void anotherProgramIsNotTakenForAnAgent(String garbage) throws Exception {
         agent(ScriptedAgent.raw(garbage));
-        AgentProtocolError error =
-                assertThrows(AgentProtocolError.class, () -> client(LONG).alarms());
+        AgentProtocolException error =
+                assertThrows(AgentProtocolException.class, () -> client(LONG).alarms());
         assertTrue(String.valueOf(error.getMessage()).contains(socket().toString()), error::getMessage);
     }
 
@@ -194,12 +194,12 @@ class AgentClientTest {
                 endless("HTTP/1.1 200 OK\r\nX: "),
                 endless(JSON + "\r\n"),
                 endless("HTTP/1.1 200 OK\r\nContent-Type: application/x-ndjson\r\n\r\n"));
-        assertThrows(AgentProtocolError.class, () -> client(LONG).alarms());
-        AgentProtocolError body =
-                assertThrows(AgentProtocolError.class, () -> client(LONG).alarms());
+        assertThrows(AgentProtocolException.class, () -> client(LONG).alarms());
+        AgentProtocolException body =
+                assertThrows(AgentProtocolException.class, () -> client(LONG).alarms());
         assertTrue(String.valueOf(body.getMessage()).contains("more than 8388608 bytes"), body::getMessage);
         try (EventStream<OperationEvent> events = client(LONG).followOperation("op-1", LONG)) {
-            assertThrows(AgentProtocolError.class, events::next);
+            assertThrows(AgentProtocolException.class, events::next);
         }
     }
 
@@ -223,8 +223,8 @@ class AgentClientTest {
     void anAnswerCutOffIsALostConnection(String beginning) throws Exception {
         agent(ScriptedAgent.raw(beginning));
         assertEquals(
-                Reason.BROKEN,
-                assertThrows(AgentUnreachable.class, () -> client(LONG).alarms())
+                Reason.CONNECTION_LOST,
+                assertThrows(AgentUnreachableException.class, () -> client(LONG).alarms())
                         .reason());
     }
 
@@ -238,14 +238,14 @@ class AgentClientTest {
             connection.chunk("\n");
             String second = line(event(9, Phase.CHECK));
             connection.chunk(second.substring(0, 10));
-            connection.chunk(second.substring(10) + line(event(10, Phase.MARK)));
+            connection.chunk(second.substring(10) + line(event(10, Phase.RECORD)));
             connection.send("0\r\n\r\n");
         });
         try (EventStream<OperationEvent> events = client(LONG).followOperation("op-1", LONG)) {
             assertEquals(Optional.of(event(8, Phase.QUEUE)), events.next());
             firstSeen.countDown();
             assertEquals(Optional.of(event(9, Phase.CHECK)), events.next());
-            assertEquals(Optional.of(event(10, Phase.MARK)), events.next());
+            assertEquals(Optional.of(event(10, Phase.RECORD)), events.next());
             assertEquals(Optional.empty(), events.next());
         }
         assertEquals("/v1/operations/op-1/events", agent.received().get(0).target());
@@ -293,7 +293,7 @@ class AgentClientTest {
     void aLineThatIsNoEventIsGarbage() throws Exception {
         agent(ScriptedAgent.lines(new LockView(null, List.of(), null)));
         try (EventStream<OperationEvent> events = client(LONG).followOperation("op-1", LONG)) {
-            AgentProtocolError error = assertThrows(AgentProtocolError.class, events::next);
+            AgentProtocolException error = assertThrows(AgentProtocolException.class, events::next);
             assertTrue(String.valueOf(error.getMessage()).contains("\"time\" is missing"), error::getMessage);
         }
     }

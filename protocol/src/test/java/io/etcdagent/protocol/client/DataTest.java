@@ -8,8 +8,8 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import io.etcdagent.protocol.InspectLine;
 import io.etcdagent.protocol.InspectLine.EventKind;
 import io.etcdagent.protocol.InspectLine.EventView;
-import io.etcdagent.protocol.InspectLine.InspectEnd;
-import io.etcdagent.protocol.InspectLine.InspectHead;
+import io.etcdagent.protocol.InspectLine.InspectHeader;
+import io.etcdagent.protocol.InspectLine.InspectTrailer;
 import io.etcdagent.protocol.InspectLine.KeyView;
 import io.etcdagent.protocol.Problem;
 import io.etcdagent.protocol.Routes;
@@ -27,9 +27,9 @@ import org.junit.jupiter.api.io.TempDir;
 class DataTest {
 
     private static final Duration SOON = Duration.ofSeconds(60);
-    private static final InspectLine HEAD = InspectLine.of(new InspectHead("c1", "a1", 7, false));
+    private static final InspectLine HEAD = InspectLine.of(new InspectHeader("c1", "a1", 7, false));
     private static final InspectLine KEY = InspectLine.of(new KeyView("L2E=", 1, 2, 3, "694d", 4L, "AAEC"));
-    private static final InspectLine END = InspectLine.of(new InspectEnd(1));
+    private static final InspectLine END = InspectLine.of(new InspectTrailer(1));
 
     @TempDir
     Path directory;
@@ -46,12 +46,12 @@ class DataTest {
     void anAnswerHasAHeadLinesAndAnEnd() throws Exception {
         try (ScriptedAgent agent = agent(ScriptedAgent.lines(HEAD, KEY, END));
                 DataStream keys = client().keys(
-                                DataQuery.everything()
+                                DataQuery.all()
                                         .prefix(new byte[] {'/', 0, -1})
                                         .revision(5)
                                         .stale(),
                                 SOON)) {
-            assertEquals(HEAD.head(), keys.head());
+            assertEquals(HEAD.header(), keys.header());
             assertEquals(KEY, keys.next());
             assertEquals(END, keys.next());
             assertEquals(
@@ -64,9 +64,9 @@ class DataTest {
     void anAnswerThatIsCutOffIsNeverTakenForAWholeOne() throws Exception {
         for (ScriptedAgent.Script cut : List.of(ScriptedAgent.lines(HEAD, KEY), ScriptedAgent.brokenLines(HEAD, KEY))) {
             try (ScriptedAgent agent = agent(cut);
-                    DataStream keys = client().keys(DataQuery.everything(), SOON)) {
+                    DataStream keys = client().keys(DataQuery.all(), SOON)) {
                 assertEquals(KEY, keys.next());
-                assertThrows(AgentUnreachable.class, keys::next);
+                assertThrows(AgentUnreachableException.class, keys::next);
                 assertEquals(1, agent.received().size());
             }
         }
@@ -76,9 +76,11 @@ class DataTest {
     void aProblemInTheMiddleIsReportedLikeOneAtTheBeginning() throws Exception {
         Problem problem = new Problem("/problems/compacted", "Gone", 410, "it is gone", null);
         try (ScriptedAgent agent = agent(ScriptedAgent.lines(HEAD, KEY, InspectLine.of(problem)));
-                DataStream keys = client().keys(DataQuery.everything(), SOON)) {
+                DataStream keys = client().keys(DataQuery.all(), SOON)) {
             assertEquals(KEY, keys.next());
-            assertEquals(problem, assertThrows(AgentProblem.class, keys::next).problem());
+            assertEquals(
+                    problem,
+                    assertThrows(AgentProblemException.class, keys::next).problem());
             assertEquals(1, agent.received().size());
         }
     }
@@ -86,7 +88,7 @@ class DataTest {
     @Test
     void whatHasNoHeadIsNoAnswer() throws Exception {
         try (ScriptedAgent agent = agent(ScriptedAgent.lines(KEY, END))) {
-            assertThrows(AgentProtocolError.class, () -> client().tables(DataQuery.everything(), SOON));
+            assertThrows(AgentProtocolException.class, () -> client().tables(DataQuery.all(), SOON));
             assertEquals(1, agent.received().size());
         }
     }
@@ -99,15 +101,15 @@ class DataTest {
                 InspectLine.of(new KeyView("L2E=", 123456789012L, 2, 3, null, 0L, "")),
                 InspectLine.of(new EventView(EventKind.PUT, new KeyView("L2E=", 1, 2, 3, "1", 4L, "AAEC"))),
                 InspectLine.of(new EventView(EventKind.DELETE, new KeyView("L2E=", 0, 2, 0, null, null, null))))) {
-            byte[] json = Messages.bytes(line);
-            assertEquals(Optional.of(line), KeyLine.read(json));
+            byte[] json = Messages.toBytes(line);
+            assertEquals(Optional.of(line), KeyLineParser.parse(json));
             assertEquals(line, Messages.read(json, InspectLine.class));
         }
     }
 
     @Test
     void theFastReaderOfKeysLeavesOtherFormsToTheGeneralOne() {
-        String usual = new String(Messages.bytes(KEY), UTF_8);
+        String usual = new String(Messages.toBytes(KEY), UTF_8);
         for (String line : List.of(
                 usual + " ",
                 usual.substring(0, usual.length() - 1),
@@ -120,7 +122,7 @@ class DataTest {
                 "{\"trailer\":{\"count\":1}}",
                 "{}",
                 "")) {
-            assertEquals(Optional.empty(), KeyLine.read(line.getBytes(UTF_8)), line);
+            assertEquals(Optional.empty(), KeyLineParser.parse(line.getBytes(UTF_8)), line);
         }
     }
 
@@ -128,7 +130,7 @@ class DataTest {
     void aValueOfTheLargestSizeFits() throws Exception {
         InspectLine large = InspectLine.of(new KeyView("L2E=", 1, 2, 3, null, 1572864L, "A".repeat(2 << 20)));
         try (ScriptedAgent agent = agent(ScriptedAgent.lines(HEAD, large, END));
-                DataStream keys = client().key(new byte[] {'/', 'a'}, DataQuery.everything(), SOON)) {
+                DataStream keys = client().key(new byte[] {'/', 'a'}, DataQuery.all(), SOON)) {
             assertEquals(large, keys.next());
             assertEquals("/v1/keys/%2Fa", agent.received().get(0).target());
         }
@@ -149,9 +151,9 @@ class DataTest {
         try (ScriptedAgent agent = agent(cut);
                 Download download = client().snapshot("etcd 2", SOON)) {
             byte[] bytes = new byte[100];
-            assertEquals(10, download.bytes());
+            assertEquals(10, download.contentLength());
             assertEquals(5, download.read(bytes));
-            assertThrows(AgentUnreachable.class, () -> download.read(bytes));
+            assertThrows(AgentUnreachableException.class, () -> download.read(bytes));
             assertTrue(agent.received().get(0).target().endsWith("?member=etcd%202"));
         }
     }

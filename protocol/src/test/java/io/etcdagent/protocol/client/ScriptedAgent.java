@@ -100,11 +100,11 @@ public final class ScriptedAgent implements AutoCloseable {
     }
 
     public static Script json(int status, Record message) {
-        return text(status, Routes.JSON, Messages.compact(message));
+        return text(status, Routes.JSON, Messages.toJson(message));
     }
 
     public static Script problem(int status, Record problem) {
-        return text(status, Routes.PROBLEM_JSON, Messages.compact(problem));
+        return text(status, Routes.PROBLEM_JSON, Messages.toJson(problem));
     }
 
     public static Script text(int status, String mediaType, String body) {
@@ -121,7 +121,7 @@ public final class ScriptedAgent implements AutoCloseable {
         return (request, connection) -> {
             beginLines(connection);
             for (Record message : messages) {
-                connection.chunk(Messages.compact(message) + "\n");
+                connection.chunk(Messages.toJson(message) + "\n");
             }
             connection.send("0\r\n\r\n");
         };
@@ -132,7 +132,7 @@ public final class ScriptedAgent implements AutoCloseable {
         return (request, connection) -> {
             beginLines(connection);
             for (Record message : messages) {
-                connection.chunk(Messages.compact(message) + "\n");
+                connection.chunk(Messages.toJson(message) + "\n");
             }
         };
     }

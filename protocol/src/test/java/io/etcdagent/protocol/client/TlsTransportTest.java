@@ -6,7 +6,7 @@ import static org.junit.jupiter.api.Assertions.assertTimeoutPreemptively;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.protocol.AlarmsView;
-import io.etcdagent.protocol.client.AgentUnreachable.Reason;
+import io.etcdagent.protocol.client.AgentUnreachableException.Reason;
 import io.etcdagent.protocol.client.TestAuthority.Issued;
 import io.etcdagent.protocol.client.TestAuthority.KeyForm;
 import io.etcdagent.protocol.tls.TlsFilesException;
@@ -65,8 +65,8 @@ final class TlsTransportTest {
         return new AgentClient(new TlsTransport(address, own.cert(), own.key(), ca), timeout);
     }
 
-    private static AgentUnreachable refused(AgentClient client) {
-        return assertThrows(AgentUnreachable.class, client::alarms);
+    private static AgentUnreachableException refused(AgentClient client) {
+        return assertThrows(AgentUnreachableException.class, client::alarms);
     }
 
     @ParameterizedTest
@@ -86,8 +86,8 @@ final class TlsTransportTest {
     @Test
     void anAgentWithoutAValidCertificateForItsHostGetsNoRequest() throws Exception {
         try (ScriptedTlsAgent agent = agent(server)) {
-            AgentUnreachable untrusted = refused(client(agent.port(), client, other.ca(), LONG));
-            assertEquals(Reason.UNTRUSTED, untrusted.reason(), untrusted.getMessage());
+            AgentUnreachableException untrusted = refused(client(agent.port(), client, other.ca(), LONG));
+            assertEquals(Reason.SERVER_CERTIFICATE_UNTRUSTED, untrusted.reason(), untrusted.getMessage());
             assertTrue(untrusted.remedy().contains("--cacert"), untrusted.remedy());
         }
         for (Issued unfit : List.of(
@@ -95,8 +95,8 @@ final class TlsTransportTest {
                 authority.issueForClients("no-server", HERE),
                 authority.issueExpired("old", HERE))) {
             try (ScriptedTlsAgent agent = agent(unfit)) {
-                AgentUnreachable refused = refused(client(agent.port(), client, authority.ca(), LONG));
-                assertEquals(Reason.UNTRUSTED, refused.reason(), refused.getMessage());
+                AgentUnreachableException refused = refused(client(agent.port(), client, authority.ca(), LONG));
+                assertEquals(Reason.SERVER_CERTIFICATE_UNTRUSTED, refused.reason(), refused.getMessage());
                 assertEquals(List.of(), agent.received());
             }
         }
@@ -108,8 +108,8 @@ final class TlsTransportTest {
             for (Issued own : List.of(
                     other.issue("stranger", "DNS:controller"),
                     authority.issueExpired("old-client", "DNS:controller"))) {
-                AgentUnreachable refused = refused(client(agent.port(), own, authority.ca(), LONG));
-                assertEquals(Reason.CERTIFICATE_REFUSED, refused.reason(), refused.getMessage());
+                AgentUnreachableException refused = refused(client(agent.port(), own, authority.ca(), LONG));
+                assertEquals(Reason.CLIENT_CERTIFICATE_REJECTED, refused.reason(), refused.getMessage());
                 assertTrue(refused.remedy().contains("ETCD_AGENT_LISTEN_CACERT"), refused.remedy());
             }
             assertEquals(List.of(), agent.received());
@@ -122,13 +122,13 @@ final class TlsTransportTest {
             Thread talker = new Thread(() -> answerPlainly(plain));
             talker.setDaemon(true);
             talker.start();
-            AgentUnreachable noTls = refused(client(plain.getLocalPort(), client, authority.ca(), LONG));
-            assertEquals(Reason.NO_TLS, noTls.reason(), noTls.getMessage());
+            AgentUnreachableException noTls = refused(client(plain.getLocalPort(), client, authority.ca(), LONG));
+            assertEquals(Reason.TLS_HANDSHAKE_FAILED, noTls.reason(), noTls.getMessage());
         }
         // The port is bound, so that nobody else can listen on it.
         try (Socket taken = new Socket()) {
             taken.bind(new InetSocketAddress(HOST, 0));
-            AgentUnreachable nobody = refused(client(taken.getLocalPort(), client, authority.ca(), LONG));
+            AgentUnreachableException nobody = refused(client(taken.getLocalPort(), client, authority.ca(), LONG));
             assertEquals(Reason.NOT_LISTENING, nobody.reason(), nobody.getMessage());
         }
     }
@@ -150,7 +150,7 @@ final class TlsTransportTest {
             talker.setDaemon(true);
             talker.start();
             AgentClient asking = client(dripping.getLocalPort(), client, authority.ca(), SHORT);
-            AgentUnreachable late = assertTimeoutPreemptively(LONG, () -> refused(asking));
+            AgentUnreachableException late = assertTimeoutPreemptively(LONG, () -> refused(asking));
             assertEquals(Reason.TIMED_OUT, late.reason(), late.getMessage());
         }
     }

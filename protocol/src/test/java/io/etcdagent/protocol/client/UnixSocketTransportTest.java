@@ -5,7 +5,7 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import io.etcdagent.protocol.client.AgentUnreachable.Reason;
+import io.etcdagent.protocol.client.AgentUnreachableException.Reason;
 import java.io.IOException;
 import java.net.BindException;
 import java.net.ConnectException;
@@ -80,7 +80,7 @@ class UnixSocketTransportTest {
         Started<Reason> opening = new Started<>(() -> reasonOf(socket(), LONG));
         opening.awaitIn("connect");
         server.close();
-        assertEquals(Reason.REFUSED, opening.end());
+        assertEquals(Reason.SOCKET_REFUSED, opening.end());
         close(queue);
     }
 
@@ -94,12 +94,12 @@ class UnixSocketTransportTest {
     @Test
     void withoutAListenerTheReasonSaysWhetherThereIsASocket() throws Exception {
         Path file = Files.createFile(directory.resolve("file"));
-        assertEquals(Reason.MISSING, reasonOf(file.resolve("s"), LONG));
-        assertEquals(Reason.MISSING, reasonOf(directory.resolve("none/s"), LONG));
-        assertEquals(Reason.REFUSED, reasonOf(file, LONG));
-        assertEquals(Reason.REFUSED, reasonOf(directory, LONG));
+        assertEquals(Reason.SOCKET_MISSING, reasonOf(file.resolve("s"), LONG));
+        assertEquals(Reason.SOCKET_MISSING, reasonOf(directory.resolve("none/s"), LONG));
+        assertEquals(Reason.SOCKET_REFUSED, reasonOf(file, LONG));
+        assertEquals(Reason.SOCKET_REFUSED, reasonOf(directory, LONG));
         server.close();
-        assertEquals(Reason.REFUSED, reasonOf(socket(), LONG));
+        assertEquals(Reason.SOCKET_REFUSED, reasonOf(socket(), LONG));
     }
 
     /** Tests may run as root, to whom access is never denied. So this only checks how exceptions are interpreted. */
@@ -107,10 +107,11 @@ class UnixSocketTransportTest {
     void whatAnErrorMeansDoesNotDependOnItsLanguage() {
         UnixSocketTransport here = new UnixSocketTransport(socket());
         UnixSocketTransport missing = new UnixSocketTransport(directory.resolve("none"));
-        assertEquals(Reason.DENIED, here.reason(new BindException("Keine Berechtigung")));
-        assertEquals(Reason.REFUSED, missing.reason(new ConnectException("Verbindungsaufbau abgelehnt")));
-        assertEquals(Reason.MISSING, missing.reason(new SocketException("Datei oder Verzeichnis nicht gefunden")));
-        assertEquals(Reason.BROKEN, here.reason(new SocketException("No such file or directory")));
+        assertEquals(Reason.PERMISSION_DENIED, here.reason(new BindException("Keine Berechtigung")));
+        assertEquals(Reason.SOCKET_REFUSED, missing.reason(new ConnectException("Verbindungsaufbau abgelehnt")));
+        assertEquals(
+                Reason.SOCKET_MISSING, missing.reason(new SocketException("Datei oder Verzeichnis nicht gefunden")));
+        assertEquals(Reason.CONNECTION_LOST, here.reason(new SocketException("No such file or directory")));
     }
 
     @Test
@@ -120,7 +121,7 @@ class UnixSocketTransportTest {
             connection.setTimeout(SHORT);
             long began = System.nanoTime();
             assertThrows(IOException.class, () -> read(connection));
-            assertTrue(connection.isLate());
+            assertTrue(connection.hasTimedOut());
             assertTrue(System.nanoTime() - began >= SHORT.toNanos() / 2);
             assertEquals(-1, accepted.read(ByteBuffer.allocate(1)));
         }
@@ -131,7 +132,7 @@ class UnixSocketTransportTest {
         try (Connection connection = open(SHORT);
                 SocketChannel accepted = server.accept()) {
             assertThrows(IOException.class, () -> connection.out().write(MUCH));
-            assertTrue(connection.isLate());
+            assertTrue(connection.hasTimedOut());
             assertTrue(accepted.isOpen());
         }
     }
@@ -156,7 +157,7 @@ class UnixSocketTransportTest {
                     Runnable end = close ? connection::close : waiting.thread::interrupt;
                     end.run();
                     assertEquals(!close, waiting.end());
-                    assertFalse(connection.isLate());
+                    assertFalse(connection.hasTimedOut());
                     assertTrue(accepted.isOpen());
                 }
             }
@@ -187,7 +188,7 @@ class UnixSocketTransportTest {
         return directory.resolve("s");
     }
 
-    private Connection open(Duration wait) throws AgentUnreachable {
+    private Connection open(Duration wait) throws AgentUnreachableException {
         return new UnixSocketTransport(socket()).connect(wait);
     }
 
@@ -198,7 +199,7 @@ class UnixSocketTransportTest {
 
     private static Reason reasonOf(Path path, Duration wait) {
         UnixSocketTransport transport = new UnixSocketTransport(path);
-        return assertThrows(AgentUnreachable.class, () -> transport.connect(wait))
+        return assertThrows(AgentUnreachableException.class, () -> transport.connect(wait))
                 .reason();
     }
 

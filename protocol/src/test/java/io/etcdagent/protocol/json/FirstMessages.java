@@ -38,6 +38,6 @@ public final class FirstMessages implements Callable<String> {
     private static OperationView roundTrip(CyclicBarrier together) throws Exception {
         OperationView operation = Samples.full(OperationView.class);
         together.await();
-        return Messages.read(Messages.bytes(operation), OperationView.class);
+        return Messages.read(Messages.toBytes(operation), OperationView.class);
     }
 }

@@ -43,12 +43,12 @@ class MessagesTest {
 
     @ParameterizedTest
     @MethodSource("samples")
-    void everyMessageIsWrittenOnOneLineAndReadBack(Record message) throws MalformedMessage {
-        String line = Messages.compact(message);
+    void everyMessageIsWrittenOnOneLineAndReadBack(Record message) throws MalformedMessageException {
+        String line = Messages.toJson(message);
         assertFalse(line.contains("\n") || line.contains("null"), line);
         assertEquals(message, Messages.read(utf8(line), message.getClass()));
-        assertEquals(message, Messages.read(Messages.bytes(message), message.getClass()));
-        assertEquals(message, Messages.read(utf8(Messages.pretty(message)), message.getClass()));
+        assertEquals(message, Messages.read(Messages.toBytes(message), message.getClass()));
+        assertEquals(message, Messages.read(utf8(Messages.toPrettyJson(message)), message.getClass()));
     }
 
     /** Loads the classes again each time, as in a new process. */
@@ -72,7 +72,7 @@ class MessagesTest {
     }
 
     @Test
-    void fieldsNotKnownAreSkipped() throws MalformedMessage {
+    void fieldsNotKnownAreSkipped() throws MalformedMessageException {
         GateView gate = read(
                 "{\"name\":\"n\",\"weight\":{\"a\":[1,{\"b\":null}]},\"hard\":true,\"passed\":false,\"evidence\":\"e\",\"z\":1.5}",
                 GateView.class);
@@ -80,17 +80,17 @@ class MessagesTest {
     }
 
     @Test
-    void theStrictReaderRefusesUnknownFieldsHoweverDeepTheyGo() throws MalformedMessage {
+    void theStrictReaderRefusesUnknownFieldsHoweverDeepTheyGo() throws MalformedMessageException {
         UnlockRequest unlock = new UnlockRequest("op-1", "its host burnt", true);
-        assertEquals(unlock, Messages.readStrictly(Messages.bytes(unlock), UnlockRequest.class));
+        assertEquals(unlock, Messages.readStrict(Messages.toBytes(unlock), UnlockRequest.class));
         String misspelt = "{\"kind\":\"restart\",\"dryrun\":" + "[".repeat(60_000);
-        MalformedMessage refused = assertThrows(
-                MalformedMessage.class, () -> Messages.readStrictly(utf8(misspelt), OperationRequest.class));
+        MalformedMessageException refused = assertThrows(
+                MalformedMessageException.class, () -> Messages.readStrict(utf8(misspelt), OperationRequest.class));
         assertTrue(String.valueOf(refused.getMessage()).contains("dryrun"), refused::getMessage);
     }
 
     @Test
-    void whatIsNoMessageIsRefusedWithThePlaceAndTheReason() throws MalformedMessage {
+    void whatIsNoMessageIsRefusedWithThePlaceAndTheReason() throws MalformedMessageException {
         assertMalformed("", GateView.class, "at byte 0");
         assertMalformed("{\"name\":\"n\",\"hard\":maybe}", GateView.class, "not the JSON expected, at byte ");
         // The library words it in one of two ways.
@@ -109,11 +109,11 @@ class MessagesTest {
     void nothingButAMalformedMessageComesOfATextCutOff() {
         MemberHealth member = new MemberHealth(
                 "1", "etcd-1", "https://a:2379", MemberVerdict.HEALTHY, true, false, 7, 7, 20480, 0, "3.4.23", null);
-        byte[] json = Messages.bytes(new MembersView("cdf8", List.of(member, member), false, 12));
+        byte[] json = Messages.toBytes(new MembersView("cdf8", List.of(member, member), false, 12));
         for (int length = 0; length < json.length; length++) {
             byte[] part = Arrays.copyOf(json, length);
             assertThrows(
-                    MalformedMessage.class,
+                    MalformedMessageException.class,
                     () -> Messages.read(part, MembersView.class),
                     () -> new String(part, StandardCharsets.UTF_8));
         }
@@ -121,7 +121,7 @@ class MessagesTest {
 
     @Test
     void nothingButAMalformedMessageComesOfDamagedText() {
-        byte[] json = Messages.bytes(new UnitView(
+        byte[] json = Messages.toBytes(new UnitView(
                 "etcd.service", "systemd", "active", "running", "0f3a", "2026-11-23T03:00:00Z", 4711, "success"));
         Random random = new Random(42);
         int refused = 0;
@@ -132,7 +132,7 @@ class MessagesTest {
             }
             try {
                 Messages.read(damaged, UnitView.class);
-            } catch (MalformedMessage e) {
+            } catch (MalformedMessageException e) {
                 refused++;
             }
         }
@@ -140,11 +140,11 @@ class MessagesTest {
     }
 
     private static void assertMalformed(String json, Class<? extends Record> type, String words) {
-        MalformedMessage problem = assertThrows(MalformedMessage.class, () -> read(json, type));
+        MalformedMessageException problem = assertThrows(MalformedMessageException.class, () -> read(json, type));
         assertTrue(String.valueOf(problem.getMessage()).contains(words), problem::getMessage);
     }
 
-    private static <T extends Record> T read(String json, Class<T> type) throws MalformedMessage {
+    private static <T extends Record> T read(String json, Class<T> type) throws MalformedMessageException {
         return Messages.read(utf8(json), type);
     }
 

@@ -114,7 +114,7 @@ public final class AgentRoutes {
                 data(Routes.WATCH, this::watch),
                 get(Routes.USERS, Role.INSPECT, request -> agent.data().users()),
                 get(Routes.ROLES, Role.INSPECT, request -> agent.data().roles()),
-                new Route(Method.GET, Routes.SNAPSHOT, Role.INSPECT, Routes.OCTETS, this::snapshot));
+                new Route(Method.GET, Routes.SNAPSHOT, Role.INSPECT, Routes.OCTET_STREAM, this::snapshot));
     }
 
     /** Also the only route of the port that serves metrics without TLS. */
@@ -158,7 +158,7 @@ public final class AgentRoutes {
     }
 
     private static Response.Document document(int status, Record message) {
-        return new Response.Document(status, Routes.JSON, Messages.compact(message));
+        return new Response.Document(status, Routes.JSON, Messages.toJson(message));
     }
 
     /** The description of these routes, which is packaged with the protocol. */
@@ -194,8 +194,8 @@ public final class AgentRoutes {
                     .distinct()
                     .collect(Collectors.joining("; "));
             throw ProblemType.NOT_READY.refusal("Member " + node.memberName() + " is "
-                    + node.verdict().word() + ", the cluster is "
-                    + report.cluster().verdict().word() + ": " + reasons);
+                    + node.verdict().wireName() + ", the cluster is "
+                    + report.cluster().verdict().wireName() + ": " + reasons);
         }
         return "ok\n";
     }
@@ -285,7 +285,7 @@ public final class AgentRoutes {
     }
 
     private Response snapshot(Request request) throws ApiException {
-        return body(Routes.OCTETS, false, new SnapshotQuery(request.text("member")));
+        return body(Routes.OCTET_STREAM, false, new SnapshotQuery(request.text("member")));
     }
 
     private Response lines(Query question) {

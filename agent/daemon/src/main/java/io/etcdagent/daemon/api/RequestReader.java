@@ -13,7 +13,7 @@ import io.etcdagent.protocol.RolloutKind;
 import io.etcdagent.protocol.RolloutRequest;
 import io.etcdagent.protocol.Routes;
 import io.etcdagent.protocol.UnlockRequest;
-import io.etcdagent.protocol.json.MalformedMessage;
+import io.etcdagent.protocol.json.MalformedMessageException;
 import io.etcdagent.protocol.json.Messages;
 import java.nio.charset.StandardCharsets;
 import java.security.MessageDigest;
@@ -46,7 +46,7 @@ final class RequestReader {
     static OperationRequest operation(Request request) throws ApiException {
         OperationRequest operation = read(request, OperationRequest.class);
         checkReason(operation.reason());
-        checkBetween(operation.between());
+        checkBetween(operation.hook());
         checkSettle(operation.settleSeconds());
         // Whether these gates can be overridden is checked later. Here only the reason is required.
         require(
@@ -68,10 +68,10 @@ final class RequestReader {
     static RolloutRequest rollout(Request request) throws ApiException {
         RolloutRequest rollout = read(request, RolloutRequest.class);
         checkReason(rollout.reason());
-        checkBetween(rollout.between());
+        checkBetween(rollout.hook());
         checkSettle(rollout.settleSeconds());
         require(
-                rollout.between() == null || rollout.kind() != RolloutKind.DEFRAGMENT,
+                rollout.hook() == null || rollout.kind() != RolloutKind.DEFRAGMENT,
                 "\"hook\" is for restarts: a defragmentation stops nothing.");
         require(
                 rollout.failureBudget() >= 0 && rollout.failureBudget() <= LARGEST_BUDGET,
@@ -121,7 +121,7 @@ final class RequestReader {
         require(
                 value.isEmpty() || KEY.matcher(value.get()).matches(),
                 "Idempotency-Key must be 1 to 128 visible ASCII characters.");
-        return value.map(key -> new IdempotencyKey(key, digest(request.target() + '\n' + Messages.compact(meant))));
+        return value.map(key -> new IdempotencyKey(key, digest(request.target() + '\n' + Messages.toJson(meant))));
     }
 
     private static String digest(String text) {
@@ -135,8 +135,8 @@ final class RequestReader {
 
     private static <T extends Record> T read(Request request, Class<T> type) throws ApiException {
         try {
-            return Messages.readStrictly(request.body().getBytes(StandardCharsets.UTF_8), type);
-        } catch (MalformedMessage e) {
+            return Messages.readStrict(request.body().getBytes(StandardCharsets.UTF_8), type);
+        } catch (MalformedMessageException e) {
             throw ProblemType.BAD_REQUEST.refusal(
                     "The request body cannot be read: " + e.getMessage() + ". Nothing was done.");
         }

@@ -116,7 +116,7 @@ public final class RolloutsApi implements AgentApi.Rollouts {
                 return;
             }
             newest = seen.revision();
-            ended = !seen.id().equals(id) || seen.atRest();
+            ended = !seen.id().equals(id) || seen.isIdle();
             subscriber.next(seen);
             if (ended) {
                 subscriber.end();

@@ -149,10 +149,11 @@ public class BackupFiles {
             long free = disk.getUsableSpace();
             return free - bytes >= disk.getTotalSpace() / RESERVE
                     ? Optional.empty()
-                    : Optional.of("a backup of " + FileSize.of(bytes) + " would leave less than a tenth of the disk of "
-                            + directory + " free (" + FileSize.of(free)
-                            + " is free now); free some space, set ETCD_AGENT_BACKUP_DIR to another disk, or keep fewer"
-                            + " backups (ETCD_AGENT_BACKUP_KEEP)");
+                    : Optional.of(
+                            "a backup of " + FileSize.format(bytes) + " would leave less than a tenth of the disk of "
+                                    + directory + " free (" + FileSize.format(free)
+                                    + " is free now); free some space, set ETCD_AGENT_BACKUP_DIR to another disk, or keep fewer"
+                                    + " backups (ETCD_AGENT_BACKUP_KEEP)");
         } catch (IOException failure) {
             return Optional.of(unusable(failure.toString()));
         }

@@ -30,7 +30,7 @@ import io.etcdagent.protocol.BackupRequest;
 import io.etcdagent.protocol.BackupsView;
 import io.etcdagent.protocol.BackupsView.BackupTask;
 import io.etcdagent.protocol.BackupsView.BackupView;
-import io.etcdagent.protocol.BackupsView.NewestBackup;
+import io.etcdagent.protocol.BackupsView.LatestBackup;
 import io.etcdagent.protocol.FileSize;
 import io.etcdagent.protocol.HealthReport.CheckState;
 import io.etcdagent.protocol.HealthReport.CheckView;
@@ -411,7 +411,7 @@ public final class Backups implements AutoCloseable {
             throw new SnapshotException(failure.getMessage(), failure);
         }
         Duration took = Duration.ofNanos(time.nanos() - begun);
-        log.info("made the backup {}, {}, in {} s", made.file(), FileSize.of(made.bytes()), took.toSeconds());
+        log.info("made the backup {}, {}, in {} s", made.file(), FileSize.format(made.bytes()), took.toSeconds());
         trouble = Optional.empty();
         revisionWarning = describeRevisionDrop(made, files.aheadOf(made));
         revisionWarning.ifPresent(warning -> log.warn("{}", warning));
@@ -500,7 +500,8 @@ public final class Backups implements AutoCloseable {
             throw new SnapshotException(why.get());
         }
         Backup made = backUp();
-        return "made and verified " + made.file() + ", " + FileSize.of(made.bytes()) + ", revision " + made.revision()
+        return "made and verified " + made.file() + ", " + FileSize.format(made.bytes()) + ", revision "
+                + made.revision()
                 + revisionWarning.map(warning -> "; " + warning).orElse("");
     }
 
@@ -552,7 +553,7 @@ public final class Backups implements AutoCloseable {
         return new BackupsView(
                 files.directory().toString(),
                 settings.interval().map(Duration::toSeconds).orElse(null),
-                newest.map(told -> new NewestBackup(
+                newest.map(told -> new LatestBackup(
                                 told.memberId(), told.memberName(), told.host(), told.file(), age().toSeconds()))
                         .orElse(null),
                 backups.stream()

@@ -90,7 +90,7 @@ public record HealthChecks(
     public static List<String> imminentFailures(List<CheckView> checks) {
         return checks.stream()
                 .filter(check -> check.state() == CheckState.CRITICAL)
-                .map(check -> check.found() + " " + check.remedy() + ".")
+                .map(check -> check.message() + " " + check.remedy() + ".")
                 .toList();
     }
 
@@ -157,8 +157,8 @@ public record HealthChecks(
                 Check.DISK_FREE,
                 disk.freePercent(),
                 disk.free() < LAST_SEGMENTS,
-                FileSize.of(disk.free()) + " of " + FileSize.of(disk.total()) + " (" + percent(disk.freePercent())
-                        + ") is free on the file system of " + disk.directory() + ".",
+                FileSize.format(disk.free()) + " of " + FileSize.format(disk.total()) + " ("
+                        + percent(disk.freePercent()) + ") is free on the file system of " + disk.directory() + ".",
                 "See what uses the space: df -h " + disk.directory() + "; du -xh --max-depth=2 " + disk.directory()
                         + " | sort -h. Enlarge the file system, or delete files that are not etcd's; never delete"
                         + " anything in member/");
@@ -191,8 +191,8 @@ public record HealthChecks(
                 Check.QUOTA_USE,
                 use,
                 use >= NEARLY_FULL,
-                "The backend file of this member uses " + FileSize.of(size) + " of its quota of "
-                        + FileSize.of(quota.getAsLong()) + " (" + percent(use) + ").",
+                "The backend file of this member uses " + FileSize.format(size) + " of its quota of "
+                        + FileSize.format(quota.getAsLong()) + " (" + percent(use) + ").",
                 "See which keys use the space: " + largestKeys
                         + ". Compact old revisions (etcdctl compact REVISION), then release the free pages:"
                         + " etcd-agentctl defragment --cluster. Or set a larger --quota-backend-bytes on all members");
@@ -213,7 +213,8 @@ public record HealthChecks(
                 freePages(status),
                 false,
                 "The backend file of " + worst.get().getKey().label() + " has the largest share of free pages: "
-                        + FileSize.of(status.dbSize() - status.dbSizeInUse()) + " of " + FileSize.of(status.dbSize())
+                        + FileSize.format(status.dbSize() - status.dbSizeInUse()) + " of "
+                        + FileSize.format(status.dbSize())
                         + ".",
                 "Rewrite the files without them, one member at a time: etcd-agentctl defragment --cluster");
     }

@@ -359,7 +359,7 @@ public final class HealthMonitor implements AutoCloseable {
         if (now.verdict() == Verdict.HEALTHY) {
             log.info("the cluster is healthy");
         } else {
-            log.warn("the cluster is {}: {}", now.verdict().word(), String.join(" ", now.reasons()));
+            log.warn("the cluster is {}: {}", now.verdict().wireName(), String.join(" ", now.reasons()));
         }
     }
 

@@ -1,7 +1,7 @@
 package io.etcdagent.daemon.cluster;
 
 import io.etcdagent.daemon.unit.UnitState;
-import io.etcdagent.protocol.HealthReport.ForeignChange;
+import io.etcdagent.protocol.HealthReport.ExternalChange;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.List;
@@ -20,7 +20,7 @@ public record HealthObservation(
         Optional<UnitState> unit,
         Optional<String> unitFailure,
         Instant at,
-        Optional<ForeignChange> foreign) {
+        Optional<ExternalChange> foreign) {
 
     /** An observation without a foreign change. */
     public HealthObservation(ClusterView cluster, Optional<UnitState> unit, Optional<String> unitFailure, Instant at) {

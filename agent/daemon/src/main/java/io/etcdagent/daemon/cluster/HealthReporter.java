@@ -307,7 +307,7 @@ public final class HealthReporter {
         return unit.map(state -> new UnitView(
                         node.unitName(),
                         node.unitKind(),
-                        state.activeState().word(),
+                        state.activeState().wireName(),
                         state.subState(),
                         state.invocation().orElse(null),
                         state.since().map(Instant::toString).orElse(null),

@@ -3,8 +3,8 @@ package io.etcdagent.daemon.cluster;
 import io.avaje.jsonb.Json;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.daemon.unit.UnitState;
-import io.etcdagent.protocol.HealthReport.ForeignChange;
-import io.etcdagent.protocol.HealthReport.ForeignChangeKind;
+import io.etcdagent.protocol.HealthReport.ExternalChange;
+import io.etcdagent.protocol.HealthReport.ExternalChangeKind;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.Phase;
@@ -55,7 +55,7 @@ public final class UnitHistory {
 
         /** Whether this is an explicit stop that was carried out and keeps etcd down. */
         public boolean keepsDown() {
-            return state == OperationState.RUNNING && kind == OperationKind.STOP && phase == Phase.BETWEEN;
+            return state == OperationState.RUNNING && kind == OperationKind.STOP && phase == Phase.HOOK;
         }
 
         /** Whether the operation may be stopping or starting etcd now. */
@@ -104,11 +104,11 @@ public final class UnitHistory {
          * @param own this agent's last operation, read after the later check: if it were read before, a stop that the
          *     check shows could be missing
          */
-        Optional<ForeignChangeKind> foreignChange(Run now, boolean ownStartAhead, Optional<OwnOperation> own) {
+        Optional<ExternalChangeKind> foreignChange(Run now, boolean ownStartAhead, Optional<OwnOperation> own) {
             if (!bootId.equals(now.bootId)) {
-                boolean ours = own.filter(work -> work.atWork() && work.phase() == Phase.BETWEEN)
+                boolean ours = own.filter(work -> work.atWork() && work.phase() == Phase.HOOK)
                         .isPresent();
-                return !ours && (running || now.running) ? Optional.of(ForeignChangeKind.REBOOTED) : Optional.empty();
+                return !ours && (running || now.running) ? Optional.of(ExternalChangeKind.REBOOTED) : Optional.empty();
             }
             if (own.filter(OwnOperation::atWork).isPresent()) {
                 return Optional.empty();
@@ -118,12 +118,12 @@ public final class UnitHistory {
             if (now.running) {
                 boolean ours = ownStartAhead
                         || own.filter(work -> work.startedAfter(run)).isPresent();
-                return same || ours ? Optional.empty() : Optional.of(ForeignChangeKind.RESTARTED);
+                return same || ours ? Optional.empty() : Optional.of(ExternalChangeKind.RESTARTED);
             }
             boolean ours = !running || own.filter(work -> work.stopped(run)).isPresent();
             // This includes a run that began and ended between the two checks: whoever started it, this agent did not
             // end it.
-            return same && ours ? Optional.empty() : Optional.of(ForeignChangeKind.STOPPED);
+            return same && ours ? Optional.empty() : Optional.of(ExternalChangeKind.STOPPED);
         }
     }
 
@@ -133,7 +133,7 @@ public final class UnitHistory {
      * @param foreign absent if there is no change left to show
      */
     @Json
-    public record Stored(Run run, @Nullable ForeignChange foreign) {}
+    public record Stored(Run run, @Nullable ExternalChange foreign) {}
 
     private final StateFile<Stored> file;
     private final NodeIdentity identity;
@@ -173,12 +173,12 @@ public final class UnitHistory {
         return stored;
     }
 
-    private static Instant at(ForeignChange change) {
-        return Instant.parse(change.at());
+    private static Instant at(ExternalChange change) {
+        return Instant.parse(change.detectedAt());
     }
 
     /** The newest foreign change that is still shown, as of the last check. */
-    Optional<ForeignChange> foreign() {
+    Optional<ExternalChange> foreign() {
         return last.flatMap(stored -> Optional.ofNullable(stored.foreign()));
     }
 
@@ -190,7 +190,7 @@ public final class UnitHistory {
         }
         Optional<OwnOperation> own = ownOperation.get();
         Instant tooOld = time.now().minus(TOLD_FOR);
-        Optional<ForeignChange> told = last.flatMap(before -> before.run().foreignChange(now, ownStartAhead, own))
+        Optional<ExternalChange> told = last.flatMap(before -> before.run().foreignChange(now, ownStartAhead, own))
                 .map(this::report)
                 .or(() -> foreign().filter(before -> at(before).isAfter(tooOld)));
         ownStartAhead &= !now.running();
@@ -233,7 +233,7 @@ public final class UnitHistory {
         }
     }
 
-    private ForeignChange report(ForeignChangeKind kind) {
+    private ExternalChange report(ExternalChangeKind kind) {
         String who = identity.unitName() + " of " + member.get() + " on " + identity.host();
         String message = switch (kind) {
             case REBOOTED -> who + " was stopped by a reboot of the host, not by this agent";
@@ -244,10 +244,10 @@ public final class UnitHistory {
         message += "; see: etcd-agentctl status; " + identity.manualCommands().log();
         Instant now = time.now();
         if (foreign()
-                .filter(before -> before.change() == kind && at(before).isAfter(now.minus(LOG_AGAIN)))
+                .filter(before -> before.kind() == kind && at(before).isAfter(now.minus(LOG_AGAIN)))
                 .isEmpty()) {
             log.warn("{}", message);
         }
-        return new ForeignChange(kind, now.truncatedTo(ChronoUnit.SECONDS).toString(), message);
+        return new ExternalChange(kind, now.truncatedTo(ChronoUnit.SECONDS).toString(), message);
     }
 }

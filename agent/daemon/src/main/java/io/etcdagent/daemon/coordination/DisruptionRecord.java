@@ -61,7 +61,7 @@ public final class DisruptionRecord {
         public String describe() {
             return memberName + " (" + memberId + ") on " + host + what() + since
                     + ", phase "
-                    + phase.word() + ", requested by " + requestedBy + (reason.isEmpty() ? "" : ": " + reason)
+                    + phase.wireName() + ", requested by " + requestedBy + (reason.isEmpty() ? "" : ": " + reason)
                     + " (operation " + operation + ")";
         }
 

@@ -1,7 +1,7 @@
 package io.etcdagent.daemon.coordination;
 
 import io.avaje.jsonb.Json;
-import io.etcdagent.protocol.json.MalformedMessage;
+import io.etcdagent.protocol.json.MalformedMessageException;
 import io.etcdagent.protocol.json.Messages;
 import java.nio.charset.StandardCharsets;
 import java.util.regex.Pattern;
@@ -24,7 +24,7 @@ public final class VersionedJson {
     private VersionedJson() {}
 
     public static String write(Record value) {
-        return "{\"version\":" + VERSION + ',' + Messages.compact(value).substring(1);
+        return "{\"version\":" + VERSION + ',' + Messages.toJson(value).substring(1);
     }
 
     /**
@@ -45,7 +45,7 @@ public final class VersionedJson {
                         null);
             }
             return Messages.read(bytes, type);
-        } catch (MalformedMessage malformed) {
+        } catch (MalformedMessageException malformed) {
             throw new CoordinationException.NotUnderstood(
                     where + " does not contain what etcd-agent writes there: " + malformed.getMessage(), malformed);
         }
@@ -59,9 +59,9 @@ public final class VersionedJson {
             throws CoordinationException {
         read(json, type, where);
         try {
-            return Messages.readStrictly(
+            return Messages.readStrict(
                     VERSION_FIELD.matcher(json).replaceFirst("").getBytes(StandardCharsets.UTF_8), type);
-        } catch (MalformedMessage e) {
+        } catch (MalformedMessageException e) {
             throw new CoordinationException.NotUnderstood(
                     where + " has a field that this agent does not know (" + e.getMessage()
                             + "); it was written by a newer etcd-agent: upgrade the agent on this node",

@@ -15,7 +15,7 @@ import io.etcdagent.daemon.time.Deadline;
 import io.etcdagent.datadir.PrefixSizes;
 import io.etcdagent.datadir.backend.SnapshotChecksum;
 import io.etcdagent.protocol.InspectLine;
-import io.etcdagent.protocol.InspectLine.InspectHead;
+import io.etcdagent.protocol.InspectLine.InspectHeader;
 import io.etcdagent.protocol.InspectLine.LeaseView;
 import io.etcdagent.protocol.InspectLine.TableView;
 import io.etcdagent.protocol.RolesView;
@@ -211,7 +211,7 @@ public final class DataReader {
                 Changes.Begun begun = changes.begun();
                 JsonLines lines = new JsonLines(output);
                 lines.begin(
-                        new InspectHead(begun.cluster().hex(), begun.member().hex(), begun.revision(), false));
+                        new InspectHeader(begun.cluster().hex(), begun.member().hex(), begun.revision(), false));
                 while (true) {
                     write(changes.next(), query.valueBytes(), lines);
                 }
@@ -241,8 +241,8 @@ public final class DataReader {
             List<LeaseId> leases = member.leases(CALL_WITHIN);
             MemberStatus status = member.status(CALL_WITHIN);
             JsonLines lines = new JsonLines(output);
-            lines.begin(
-                    new InspectHead(status.clusterId().hex(), status.memberId().hex(), 0, stale));
+            lines.begin(new InspectHeader(
+                    status.clusterId().hex(), status.memberId().hex(), 0, stale));
             long written = 0;
             for (LeaseId lease : leases) {
                 try {

@@ -8,8 +8,8 @@ import io.etcdagent.daemon.etcd.KeyEntry;
 import io.etcdagent.daemon.etcd.LeaseId;
 import io.etcdagent.protocol.InspectLine;
 import io.etcdagent.protocol.InspectLine.EventKind;
-import io.etcdagent.protocol.InspectLine.InspectEnd;
-import io.etcdagent.protocol.InspectLine.InspectHead;
+import io.etcdagent.protocol.InspectLine.InspectHeader;
+import io.etcdagent.protocol.InspectLine.InspectTrailer;
 import io.etcdagent.protocol.json.Messages;
 import java.nio.charset.StandardCharsets;
 import java.util.Base64;
@@ -41,20 +41,20 @@ final class JsonLines {
     }
 
     /** Writes the first line, and sends it at once. */
-    void begin(InspectHead head) throws OutputGone {
+    void begin(InspectHeader head) throws OutputGone {
         line(InspectLine.of(head));
         flush();
     }
 
     /** Writes the last line of a complete answer. */
     void end(long count) throws OutputGone {
-        line(InspectLine.of(new InspectEnd(count)));
+        line(InspectLine.of(new InspectTrailer(count)));
         flush();
     }
 
     /** Writes a line of a kind that is not frequent. */
     void line(InspectLine line) throws OutputGone {
-        put(Messages.bytes(line));
+        put(Messages.toBytes(line));
         endLine();
     }
 
@@ -74,7 +74,7 @@ final class JsonLines {
     /** Writes the current change of a page. */
     void event(ChangePage changes, int valueBytes) throws OutputGone {
         EventKind kind = changes.deleted() ? EventKind.DELETE : EventKind.PUT;
-        text("{\"event\":{\"kind\":\"" + kind.word() + "\",\"key\":");
+        text("{\"event\":{\"kind\":\"" + kind.wireName() + "\",\"key\":");
         view(changes.key(), !changes.deleted(), valueBytes);
         text("}}");
         endLine();

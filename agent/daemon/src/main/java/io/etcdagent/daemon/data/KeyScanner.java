@@ -5,7 +5,7 @@ import io.etcdagent.daemon.etcd.EtcdConnection.PageRequest;
 import io.etcdagent.daemon.etcd.EtcdException;
 import io.etcdagent.daemon.etcd.KeyEntry;
 import io.etcdagent.daemon.etcd.KeyPage;
-import io.etcdagent.protocol.InspectLine.InspectHead;
+import io.etcdagent.protocol.InspectLine.InspectHeader;
 import java.time.Duration;
 import java.util.Optional;
 import java.util.concurrent.ExecutionException;
@@ -74,9 +74,9 @@ final class KeyScanner {
     }
 
     /** The member that answers, and the revision. */
-    InspectHead head() {
+    InspectHeader head() {
         KeyPage first = page.orElseThrow().keys();
-        return new InspectHead(first.cluster().hex(), first.member().hex(), revision, range.anyState());
+        return new InspectHeader(first.cluster().hex(), first.member().hex(), revision, range.anyState());
     }
 
     /**

@@ -30,7 +30,7 @@ final class Diagnosis {
 
         /** A line alone may be about the data of another member. */
         boolean forbidsStart() {
-            return failure.kind() == Kind.DATA && (proven || failure.recovery() == RecoveryAdvice.MENDS);
+            return failure.kind() == Kind.DATA && (proven || failure.recovery() == RecoveryAdvice.RECOMMENDED);
         }
 
         boolean mayExplainExit() {
@@ -157,12 +157,14 @@ final class Diagnosis {
             avoid = "Fix this before you replace the member, or the new one fails too. Do not start etcd.";
         }
         RecoveryAdvice recovery = failure.recovery();
-        if (recovery == RecoveryAdvice.MENDS) {
+        if (recovery == RecoveryAdvice.RECOMMENDED) {
             DiskEvidence.walWords(evidence).ifPresent(reasons::add);
             boolean ahead = DiskEvidence.isAheadOfCluster(evidence);
             next.addAll(ahead ? NextSteps.keepOrReplace(evidence) : NextSteps.replace(evidence));
             // No agent replaces a member unless everything that the diagnosis needs was seen to hold.
-            recovery = !ahead && found.outcomes().stream().allMatch(Outcome::holds) ? recovery : RecoveryAdvice.HUMAN;
+            recovery = !ahead && found.outcomes().stream().allMatch(Outcome::holds)
+                    ? recovery
+                    : RecoveryAdvice.OPERATOR_DECISION;
         }
         return new FindingView(
                 failure.id(),

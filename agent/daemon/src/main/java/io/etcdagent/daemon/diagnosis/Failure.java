@@ -155,7 +155,7 @@ record Failure(
             return new Failure(
                     id,
                     severity,
-                    recovery == RecoveryAdvice.MENDS ? Kind.DATA : kind,
+                    recovery == RecoveryAdvice.RECOMMENDED ? Kind.DATA : kind,
                     logs,
                     needs,
                     proof,

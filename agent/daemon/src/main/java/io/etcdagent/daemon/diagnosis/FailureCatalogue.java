@@ -12,9 +12,9 @@ import static io.etcdagent.daemon.diagnosis.Failure.Severity.BLOCKING;
 import static io.etcdagent.daemon.diagnosis.Failure.Severity.FATAL;
 import static io.etcdagent.daemon.diagnosis.Failure.Severity.HINT;
 import static io.etcdagent.daemon.diagnosis.Failure.Severity.IMPAIRING;
-import static io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice.DOES_NOT_HELP;
-import static io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice.HUMAN;
-import static io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice.MENDS;
+import static io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice.NOT_RECOMMENDED;
+import static io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice.OPERATOR_DECISION;
+import static io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice.RECOMMENDED;
 
 import io.etcdagent.daemon.cluster.RollbackDetector;
 import io.etcdagent.daemon.cluster.TlsAdvice;
@@ -57,19 +57,19 @@ final class FailureCatalogue {
                     .because("The agent's own record says so; it lasts until somebody starts the member again.")
                     .next("Finish the maintenance.")
                     .thenStart()
-                    .avoid("Do not start {unit} by hand: its disruption record would stay.", DOES_NOT_HELP),
+                    .avoid("Do not start {unit} by hand: its disruption record would stay.", NOT_RECOMMENDED),
             failure("unit-masked", FATAL)
                     .provenBy(unitFailure("is masked"))
                     .means("{unit} is masked, so nobody can start it.")
                     .next("Find out who masked it and why; then: systemctl unmask {unit}")
                     .thenStart()
-                    .avoid("Do not unmask it while somebody works on its data.", DOES_NOT_HELP),
+                    .avoid("Do not unmask it while somebody works on its data.", NOT_RECOMMENDED),
             failure("unit-unusable", FATAL)
                     .provenBy(unitFailure("systemd has no unit", "systemd could not load"))
                     .means("systemd has no usable unit {unit}.")
                     .next("systemctl status {unit}")
                     .next("If another unit runs it, set ETCD_AGENT_UNIT in /etc/default/etcd-agent; restart etcd-agent")
-                    .avoid("Do not start etcd beside its unit.", DOES_NOT_HELP),
+                    .avoid("Do not start etcd beside its unit.", NOT_RECOMMENDED),
             // Before everything that only another start can disprove, because this member must not be started.
             failure("wiped", FATAL)
                     .logs("tocommit\\(\\d+\\) is out of range \\[lastIndex\\(0\\)\\]")
@@ -82,14 +82,14 @@ final class FailureCatalogue {
                     .next("If its volume is only not mounted, mount it and diagnose again: findmnt --target {data}")
                     .avoid(
                             "Do not start etcd: without its data it could bootstrap an empty cluster, or vote twice.",
-                            MENDS),
+                            RECOMMENDED),
             failure("unit-not-set-up", FATAL)
                     .provenBy(Evidence::unitNotSetUp)
                     .means("systemd could not run etcd at all, so etcd has logged nothing.")
                     .next("Correct that setting, or create what it names: systemctl cat {unit}")
                     .next("Reload the unit: systemctl daemon-reload")
                     .thenStart()
-                    .avoid(DATA_IS_GOOD, DOES_NOT_HELP),
+                    .avoid(DATA_IS_GOOD, NOT_RECOMMENDED),
             failure("killed", BLOCKING)
                     .kind(UNIT_STATE)
                     .provenBy(Evidence::unitKilled)
@@ -97,7 +97,7 @@ final class FailureCatalogue {
                     .because("SIGKILL comes from another process, or from the kernel when memory runs out.")
                     .next("Find out who: journalctl -k --grep 'out of memory|oom' -n 20; {status}")
                     .thenStart()
-                    .avoid("Do not touch {data}: it is not damaged when etcd is killed.", DOES_NOT_HELP),
+                    .avoid("Do not touch {data}: it is not damaged when etcd is killed.", NOT_RECOMMENDED),
             failure("start-timed-out", IMPAIRING)
                     .kind(UNIT_STATE)
                     .provenBy(unitResult("timeout"))
@@ -105,7 +105,7 @@ final class FailureCatalogue {
                     .because("With Type=notify it is ready once its member has a quorum; systemd waits 90 s for that.")
                     .next("If other members are down too, on their hosts: etcd-agentctl diagnose")
                     .thenStart()
-                    .avoid("Do not wipe anything because of this.", DOES_NOT_HELP),
+                    .avoid("Do not wipe anything because of this.", NOT_RECOMMENDED),
             failure("start-limit", IMPAIRING)
                     .kind(UNIT_STATE)
                     .provenBy(unitResult("start-limit-hit"))
@@ -113,21 +113,21 @@ final class FailureCatalogue {
                     .because("This is a consequence, not the cause.")
                     .next("Fix the cause: {log}")
                     .thenStart()
-                    .avoid("Do not raise StartLimitBurst= to get past it.", DOES_NOT_HELP),
+                    .avoid("Do not raise StartLimitBurst= to get past it.", NOT_RECOMMENDED),
             failure("stopped", BLOCKING)
                     .kind(UNIT_STATE)
                     .provenBy(Evidence::unitStopped, not(Evidence::stoppedOnPurpose))
                     .means("{member} is down because {unit} was stopped, or never started, and not by this agent.")
                     .next("Find out who stopped it: {status}")
                     .thenStart()
-                    .avoid("Do not replace a member that only has to be started.", DOES_NOT_HELP),
+                    .avoid("Do not replace a member that only has to be started.", NOT_RECOMMENDED),
             failure("changed-since-exit", BLOCKING)
                     .kind(UNIT_STATE)
                     .provenBy(ExitEvidence::changedSinceExit)
                     .means("{member} is down, and has not been started since its settings or files changed.")
                     .next("See why it exited before the change: {log}")
                     .thenStart()
-                    .avoid("Do not replace the member because of what etcd logged before the change.", DOES_NOT_HELP),
+                    .avoid("Do not replace the member because of what etcd logged before the change.", NOT_RECOMMENDED),
 
             // --- The member's data and its disk ---
             failure("stray-member", FATAL)
@@ -138,14 +138,14 @@ final class FailureCatalogue {
                     .because("Restoring a snapshot on one host creates a separate cluster. What clients wrote to it"
                             + " is not in the real cluster, and remains only in the old data.")
                     .next(NextSteps::replaceStray)
-                    .avoid("Do not touch the members that form the quorum.", HUMAN),
+                    .avoid("Do not touch the members that form the quorum.", OPERATOR_DECISION),
             failure("data-dir-not-set", FATAL)
                     .kind(EXIT)
                     .provenBy(Evidence::notServing, ExitEvidence::needsDataDirectorySetting)
                     .means("No data directory is set, so etcd looks for {data}, which it cannot create.")
                     .next("Set ETCD_DATA_DIR (data-dir in a config file) to the member's data directory: {settings}")
                     .thenStart()
-                    .avoid(SETTINGS_ARE_THE_CAUSE, DOES_NOT_HELP),
+                    .avoid(SETTINGS_ARE_THE_CAUSE, NOT_RECOMMENDED),
             failure("data-dir-missing", FATAL)
                     .kind(EXIT)
                     .provenBy(Evidence::notServing, ExitEvidence::cannotCreateDataDirectory)
@@ -154,7 +154,7 @@ final class FailureCatalogue {
                     .next(
                             "Mount its volume, correct ETCD_DATA_DIR, or create the directory for etcd's user: {settings}")
                     .thenStart()
-                    .avoid("Do not run etcd as root to work around this.", DOES_NOT_HELP),
+                    .avoid("Do not run etcd as root to work around this.", NOT_RECOMMENDED),
             failure("rolled-back", FATAL)
                     .logs("tocommit\\(\\d+\\) is out of range \\[lastIndex\\([1-9]\\d*\\)\\]")
                     .needs(Evidence::notServing, DiskEvidence::dataPresent, not(Evidence::calledByAnotherId))
@@ -167,14 +167,14 @@ final class FailureCatalogue {
                             + " disk snapshot or backup, or a log that was cut off or not synced.")
                     .next("If the host or its disk was restored: do not restore a second member the same way.")
                     .next(ACCEPT_RESTORE)
-                    .avoid(NO_FORCE, MENDS),
+                    .avoid(NO_FORCE, RECOMMENDED),
             failure("log-and-state-differ", FATAL)
                     .logs("state\\.commit \\d+ is out of range \\[", "cannot use none as id")
                     .needs(Evidence::notServing, DiskEvidence::dataPresent)
                     .provenBy(Evidence::notServing, DiskEvidence::walContradictory)
                     .means("The log of {member} contradicts itself: entries that it records as committed are missing.")
                     .because("etcd checks this when it starts; it happens only if files were lost or cut off.")
-                    .avoid(NO_FORCE, MENDS),
+                    .avoid(NO_FORCE, RECOMMENDED),
             failure("wal-corrupt", FATAL)
                     .logs("\\b(?:wal|walpb): crc mismatch")
                     .logs("failed to read WAL, cannot be repaired")
@@ -190,7 +190,7 @@ final class FailureCatalogue {
                     .because("Its checksums do not match; etcd can only repair an incomplete last write.")
                     .next("Find out what damaged it; the disk may be failing: dmesg -T | tail -50")
                     .next("See what is left of it: etcd-agentctl wal summary --dir {data}")
-                    .avoid(NO_WIPE, MENDS),
+                    .avoid(NO_WIPE, RECOMMENDED),
             failure("wal-missing", FATAL)
                     .logs("(?:failed to open WAL|open wal error: )(?!.*file already locked)", "wal: file not found")
                     .needs(Evidence::notServing, DiskEvidence::dataPresent)
@@ -198,7 +198,7 @@ final class FailureCatalogue {
                     .means("A segment of the log of {member} is missing.")
                     .because("etcd finds no segment that continues from its newest snapshot.")
                     .next("Ask whoever cleaned up {data}/member/wal whether the files can be restored.")
-                    .avoid(NO_WIPE, MENDS),
+                    .avoid(NO_WIPE, RECOMMENDED),
             failure("backend-behind-snapshot", FATAL)
                     .logs("failed to recover v3 backend from snapshot")
                     .logs("failed to find database snapshot file")
@@ -209,7 +209,7 @@ final class FailureCatalogue {
                     .means("The backend file of {member} is missing, or older than its newest snapshot.")
                     .because("The usual causes are a power failure, or a file that was removed or restored.")
                     .next("See its revision: etcd-agentctl db meta --file {data}/member/snap/db")
-                    .avoid("Do not delete *.snap files to work around this: entries would be lost.", MENDS),
+                    .avoid("Do not delete *.snap files to work around this: entries would be lost.", RECOMMENDED),
             failure("data-unreadable", FATAL)
                     .logs("open [^\"]*/member/[^\"]*: permission denied")
                     .logs("cannot access (?:data|member) directory")
@@ -225,7 +225,7 @@ final class FailureCatalogue {
                     .next("Compare owner and user: ls -lnR {data} | head -30; systemctl show -p User {unit}")
                     .next("Give them back to etcd's user with chown -R.")
                     .thenStart()
-                    .avoid("Do not run etcd as root to work around this.", DOES_NOT_HELP),
+                    .avoid("Do not run etcd as root to work around this.", NOT_RECOMMENDED),
             failure("disk-full", FATAL)
                     .logs("no space left on device", "disk quota exceeded")
                     .needs(DiskEvidence::full)
@@ -233,13 +233,13 @@ final class FailureCatalogue {
                     .means("The file system of {data} is full.")
                     .next("Delete files that are not etcd's: df -h {data}")
                     .thenStart()
-                    .avoid("Do not delete files under {data}.", DOES_NOT_HELP),
+                    .avoid("Do not delete files under {data}.", NOT_RECOMMENDED),
             failure("disk-failing", FATAL)
                     .logs("input/output error", "read-only file system", "structure needs cleaning")
                     .unless(ExitEvidence::cannotCreateDataDirectory)
                     .means("The disk that holds {data} is failing.")
                     .next("dmesg -T | tail -50; repair or replace the disk first, then: etcd-agentctl diagnose")
-                    .avoid("Do not recover onto a failing disk.", HUMAN),
+                    .avoid("Do not recover onto a failing disk.", OPERATOR_DECISION),
             failure("backend-locked", BLOCKING)
                     .logs("db file is flocked by another process, or taking too long")
                     .logs("another etcd process is using \".*\" and holds the file lock")
@@ -247,7 +247,7 @@ final class FailureCatalogue {
                     .means("Another process holds the backend file of {member}: a second etcd, or a tool.")
                     .because("etcd waits for the lock on it, for as long as it takes.")
                     .next("Find it: fuser -v {data}/member/snap/db; then stop it")
-                    .avoid("Do not move or delete the file: the lock ends with the process.", DOES_NOT_HELP),
+                    .avoid("Do not move or delete the file: the lock ends with the process.", NOT_RECOMMENDED),
             failure("backend-corrupt", FATAL)
                     .logs("freepages: failed to get all reachable pages")
                     .logs("page \\d+ already freed")
@@ -260,14 +260,14 @@ final class FailureCatalogue {
                     .means("The backend file of {member} is damaged.")
                     .next("Find out what damaged it; the disk may be failing: dmesg -T | tail -50")
                     .next("See what is left of it: etcd-agentctl db check --file {data}/member/snap/db")
-                    .avoid("Do not run bbolt surgery on a member that can be replaced.", MENDS),
+                    .avoid("Do not run bbolt surgery on a member that can be replaced.", RECOMMENDED),
             failure("corrupt-at-start", FATAL)
                     .logs("checkInitialHashKV failed", "found data inconsistency with peers")
                     .means("{member} does not start, because its data differs from the others' at the same revision.")
                     .because("etcd compares hashes before it serves (--experimental-initial-corrupt-check).")
                     .next("Compare the other members, with one --rev for all: {etcdctl} endpoint hashkv")
                     .next("If they agree: etcd-agentctl recover --override data-unusable --reason 'hash mismatch'")
-                    .avoid("Do not turn off the check to get it started.", HUMAN),
+                    .avoid("Do not turn off the check to get it started.", OPERATOR_DECISION),
 
             // --- The program, its settings and its addresses ---
             failure("port-in-use", FATAL)
@@ -275,19 +275,19 @@ final class FailureCatalogue {
                     .means("Another process already listens on an address of {member}.")
                     .next("Find it: ss -ltnp; then stop it, or correct etcd's URLs ({settings})")
                     .thenStart()
-                    .avoid(DATA_IS_GOOD, DOES_NOT_HELP),
+                    .avoid(DATA_IS_GOOD, NOT_RECOMMENDED),
             failure("address-not-here", FATAL)
                     .logs("bind: cannot assign requested address", "listen tcp[^\"]*no such host")
                     .means("{member} is configured to listen on an address that this host does not have.")
                     .next("Compare the host's addresses (ip -br address) with etcd's URLs ({settings})")
                     .thenStart()
-                    .avoid(DATA_IS_GOOD, DOES_NOT_HELP),
+                    .avoid(DATA_IS_GOOD, NOT_RECOMMENDED),
             failure("certificate-and-key-exchanged", FATAL)
                     .logs("PEM inputs may have been switched")
                     .means("The certificate and key files of {member} are swapped.")
                     .next("Swap --cert-file and --key-file: {settings}")
                     .thenStart()
-                    .avoid(KEEP_TLS, DOES_NOT_HELP),
+                    .avoid(KEEP_TLS, NOT_RECOMMENDED),
             failure("no-certificate-for-https", FATAL)
                     .kind(EXIT)
                     .provenBy(ExitEvidence::exitedBeforeOpeningData, ExitEvidence::httpsWithoutCertificate)
@@ -296,7 +296,7 @@ final class FailureCatalogue {
                             + " client-transport-security and peer-transport-security. etcd ignores other names.")
                     .next("Set the certificate and the key: {settings}")
                     .thenStart()
-                    .avoid(DATA_IS_FINE, DOES_NOT_HELP),
+                    .avoid(DATA_IS_FINE, NOT_RECOMMENDED),
             failure("wal-directory-is-a-mount-point", FATAL)
                     .logs("(?:create wal error|failed to create WAL|temporary WAL directory).*: device or resource"
                             + " busy")
@@ -304,7 +304,7 @@ final class FailureCatalogue {
                     .because("etcd creates it under another name and renames it, which a mount point does not allow.")
                     .next("Set ETCD_WAL_DIR to a directory inside the volume ({settings})")
                     .thenStart()
-                    .avoid("Do not replace the member: nothing was written yet.", DOES_NOT_HELP),
+                    .avoid("Do not replace the member: nothing was written yet.", NOT_RECOMMENDED),
             failure("tls-files", FATAL)
                     .logs("open [^\"]*\\.(?:pem|crt|cert|key|cer)\\b[^\"]*: (?:no such file or directory|permission"
                             + " denied)")
@@ -314,13 +314,13 @@ final class FailureCatalogue {
                     .means("A certificate or key file of etcd is missing, unreadable or does not match.")
                     .next("See which files etcd is configured to use ({settings}); make them readable for its user.")
                     .thenStart()
-                    .avoid(KEEP_TLS, DOES_NOT_HELP),
+                    .avoid(KEEP_TLS, NOT_RECOMMENDED),
             failure("name-not-in-initial-cluster", FATAL)
                     .logs("couldn't find local name \\\\?\"[^\"]*\\\\?\" in the initial cluster configuration")
                     .means("ETCD_NAME is not among the names in ETCD_INITIAL_CLUSTER.")
                     .next("Make the two agree ({settings}); the members' names: etcd-agentctl members")
                     .thenStart()
-                    .avoid(SETTINGS_ARE_THE_CAUSE, DOES_NOT_HELP),
+                    .avoid(SETTINGS_ARE_THE_CAUSE, NOT_RECOMMENDED),
             failure("own-url-not-in-initial-cluster", FATAL)
                     .logs("--initial-cluster has .* but missing from --initial-advertise-peer-urls")
                     .logs("--initial-advertise-peer-urls has .* but missing from --initial-cluster")
@@ -328,13 +328,13 @@ final class FailureCatalogue {
                     .means("ETCD_INITIAL_ADVERTISE_PEER_URLS differs from this member's entry in ETCD_INITIAL_CLUSTER.")
                     .next("Make the two agree ({settings}); the members' URLs, on another node: etcdctl member list")
                     .thenStart()
-                    .avoid(SETTINGS_ARE_THE_CAUSE, DOES_NOT_HELP),
+                    .avoid(SETTINGS_ARE_THE_CAUSE, NOT_RECOMMENDED),
             failure("host-not-found", BLOCKING)
                     .logs("failed to resolve URL Host", "failed resolving host .*no such host")
                     .means("A host name in the peer URLs of {member} does not resolve, so etcd waits.")
                     .because("Before it joins, etcd keeps trying to resolve the names in its peer URLs.")
                     .next("getent hosts NAME; fix DNS or /etc/hosts, or the URL ({settings})")
-                    .avoid(DATA_IS_GOOD, DOES_NOT_HELP),
+                    .avoid(DATA_IS_GOOD, NOT_RECOMMENDED),
             failure("v2-leftovers", FATAL)
                     .logs("detected disallowed v2 WAL")
                     .logs("detected disallowed custom content in v2store")
@@ -347,7 +347,7 @@ final class FailureCatalogue {
                     .avoid(
                             "Do not upgrade any member until the v2 keys are deleted and every member has taken a"
                                     + " snapshot since; see etcd's guide to upgrading to 3.6.",
-                            DOES_NOT_HELP),
+                            NOT_RECOMMENDED),
             failure("version-too-old", FATAL)
                     .logs("invalid downgrade; .*lower than determined cluster version")
                     .logs("cluster cannot be downgraded")
@@ -356,7 +356,7 @@ final class FailureCatalogue {
                     .because("A cluster is downgraded to an older minor version only on request.")
                     .next("Compare: etcd --version; etcd-agentctl members. Install the version that the others run.")
                     .thenStart()
-                    .avoid("Do not wipe or replace the member: its program is the cause.", DOES_NOT_HELP),
+                    .avoid("Do not wipe or replace the member: its program is the cause.", NOT_RECOMMENDED),
 
             // --- Membership ---
             failure("removal-applied-twice", FATAL)
@@ -365,7 +365,7 @@ final class FailureCatalogue {
                     .because("This is a bug of 3.3 and 3.5.0 (etcd-io/etcd#13119); the data is intact.")
                     .next("Install a newer patch version, which starts with the same data.")
                     .thenStart()
-                    .avoid("Do not replace the member before you have tried that.", HUMAN),
+                    .avoid("Do not replace the member before you have tried that.", OPERATOR_DECISION),
             failure("removed", FATAL)
                     .logs("the member has been permanently removed from the cluster")
                     .logs("data-dir used by this member must be removed")
@@ -373,14 +373,14 @@ final class FailureCatalogue {
                     .means("{member} was removed from the cluster, and can never rejoin with the same ID.")
                     .because("etcd exits with status 0 when it learns this, and is restarted again and again.")
                     .next("If it was removed on purpose: systemctl disable --now {unit}")
-                    .avoid("Do not start it again on the same data: a removed ID stays removed.", MENDS),
+                    .avoid("Do not start it again on the same data: a removed ID stays removed.", RECOMMENDED),
             failure("initial-cluster-differs", FATAL)
                     .logs("error validating peerURLs .*member count is unequal")
                     .means("ETCD_INITIAL_CLUSTER does not name exactly the members that the cluster has.")
                     .because("A joining member compares the two; members that were added but never joined count too.")
                     .next("Compare: etcd-agentctl members; {settings}")
                     .next("Name every member there, or remove one that is gone: {etcdctl} member remove ID")
-                    .avoid("Do not add the member a second time.", HUMAN),
+                    .avoid("Do not add the member a second time.", OPERATOR_DECISION),
             failure("peer-urls-differ", FATAL)
                     .logs("PeerURLs: no match found for existing member")
                     .logs("unmatched member while checking PeerURLs")
@@ -389,7 +389,7 @@ final class FailureCatalogue {
                     .because("A joining member compares them one by one, after it has resolved the names.")
                     .next("Compare: {settings}; {etcdctl} member list")
                     .next("Correct the settings, or the member's entry: {etcdctl} member update ID --peer-urls=URL")
-                    .avoid("Do not add the member a second time.", HUMAN),
+                    .avoid("Do not add the member a second time.", OPERATOR_DECISION),
             failure("peers-not-reached", FATAL)
                     .logs("cannot fetch cluster info from peer urls")
                     .logs("could not retrieve cluster information from the given (?i:urls)")
@@ -397,23 +397,27 @@ final class FailureCatalogue {
                     .because("It has no log of its own, so it depends on theirs.")
                     .next("Are they up, and is no firewall in the way? On their hosts: etcd-agentctl health")
                     .next("From here: curl -k https://PEER:2380/members, and the log: {log}")
-                    .avoid("Do not create a new cluster: leave ETCD_INITIAL_CLUSTER_STATE at existing.", DOES_NOT_HELP),
+                    .avoid(
+                            "Do not create a new cluster: leave ETCD_INITIAL_CLUSTER_STATE at existing.",
+                            NOT_RECOMMENDED),
             failure("two-clusters", BLOCKING)
                     .provenBy(ClusterEvidence::twoClusters)
                     .unless(DiskEvidence::stray)
                     .means("Clients may write to either of two clusters, and their data diverges.")
                     .next(ClusterEvidence::keepOneCluster)
-                    .avoid("Do not restart members until only one cluster is left.", HUMAN),
+                    .avoid("Do not restart members until only one cluster is left.", OPERATOR_DECISION),
             failure("lost-writes", BLOCKING)
                     .provenBy(ClusterEvidence::lostWrites)
                     .means("The cluster has older data than it had acknowledged.")
                     .next(ACCEPT_RESTORE)
-                    .avoid("Do not wipe a member that is down: it may have the last copy of those writes.", HUMAN),
+                    .avoid(
+                            "Do not wipe a member that is down: it may have the last copy of those writes.",
+                            OPERATOR_DECISION),
             failure("ca-not-reloaded", BLOCKING)
                     .provenBy(ClusterEvidence::staleCa)
                     .means("The running etcd trusts another CA than the one on disk.")
                     .next(ClusterEvidence::reloadCa)
-                    .avoid("Do not restart only one member: the others would reject it.", DOES_NOT_HELP),
+                    .avoid("Do not restart only one member: the others would reject it.", NOT_RECOMMENDED),
             failure("cluster-id-mismatch", BLOCKING)
                     .logs("request cluster ID mismatch")
                     .logs("request sent was ignored .*cluster ID mismatch")
@@ -424,7 +428,7 @@ final class FailureCatalogue {
                     .because("The cluster ID is derived from the first members and the token. Data of another cluster"
                             + " has another ID, and so has a member started with ETCD_INITIAL_CLUSTER_STATE=new.")
                     .next(NextSteps::findOtherCluster)
-                    .avoid("Do not touch the members that form the quorum.", HUMAN),
+                    .avoid("Do not touch the members that form the quorum.", OPERATOR_DECISION),
             failure("member-id-mismatch", BLOCKING)
                     .kind(DATA)
                     .logs("ignored streaming request; ID mismatch")
@@ -438,7 +442,7 @@ final class FailureCatalogue {
                     .next("Compare the ids: etcd-agentctl members; {log}")
                     .next(
                             "If the data is not this node's: restore its own, or replace the member: {stop}; etcd-agentctl recover --override data-unusable --reason 'wrong data'")
-                    .avoid("Do not run two members on copies of the same data.", HUMAN),
+                    .avoid("Do not run two members on copies of the same data.", OPERATOR_DECISION),
             failure("member-not-started", IMPAIRING)
                     .logs("re-configuration failed due to not enough started members")
                     .logs("rejecting member (?:add|remove|promote).*not enough healthy members")
@@ -447,7 +451,7 @@ final class FailureCatalogue {
                     .exactlyIf(Evidence::unstartedMember)
                     .means("A member was added but never started, which blocks restarts and recoveries.")
                     .next(NextSteps::resolveUnstarted)
-                    .avoid("Do not stop another member meanwhile.", HUMAN),
+                    .avoid("Do not stop another member meanwhile.", OPERATOR_DECISION),
 
             // --- Certificates that are rejected ---
             failure("certificate-expired", BLOCKING)
@@ -459,7 +463,7 @@ final class FailureCatalogue {
                     .next("Renew it. etcd loads a renewed certificate at the next connection, without a restart.")
                     .next(
                             "If the CA itself has expired, replace all files, then on all hosts at once: systemctl restart {unit}")
-                    .avoid(KEEP_TLS, DOES_NOT_HELP),
+                    .avoid(KEEP_TLS, NOT_RECOMMENDED),
             failure("certificate-authority", BLOCKING)
                     .logs("certificate signed by unknown authority", "tls: unknown certificate authority")
                     .needs(Evidence::anyRunningMemberNotServing)
@@ -468,7 +472,7 @@ final class FailureCatalogue {
                     .because("etcd keeps using its trusted CA file as it was when etcd started.")
                     .next("Compare on each host ({settings}): openssl verify -CAfile TRUSTED-CA CERT")
                     .next("If the CA was replaced, put back the previous files on all hosts. " + TlsAdvice.ROTATE_CA)
-                    .avoid(KEEP_TLS, DOES_NOT_HELP),
+                    .avoid(KEEP_TLS, NOT_RECOMMENDED),
             failure("certificate-names", BLOCKING)
                     .logs("x509: certificate is valid for .*, not ")
                     .logs("x509: certificate is not valid for any names")
@@ -477,7 +481,7 @@ final class FailureCatalogue {
                     .needs(Evidence::anyRunningMemberNotServing)
                     .means("A certificate is not valid for the name or address that others use for its owner.")
                     .next("openssl x509 -in FILE -noout -ext subjectAltName; renew it with every name and address")
-                    .avoid(KEEP_TLS, DOES_NOT_HELP),
+                    .avoid(KEEP_TLS, NOT_RECOMMENDED),
             failure("tls-rejected", IMPAIRING)
                     .logs("rejected connection.*(?:tls|x509|remote error)")
                     .logs("remote error: tls: ")
@@ -488,7 +492,7 @@ final class FailureCatalogue {
                     .because("One side refuses the other's certificate; its own log has the reason.")
                     .next("Read the others' logs, and check the dates of all certificates: openssl x509 -in FILE"
                             + " -noout -dates")
-                    .avoid(KEEP_TLS, DOES_NOT_HELP),
+                    .avoid(KEEP_TLS, NOT_RECOMMENDED),
 
             // --- The cluster as a whole, and what slows it down ---
             failure("no-quorum", BLOCKING)
@@ -501,7 +505,7 @@ final class FailureCatalogue {
                     .next(NextSteps::restoreQuorum)
                     .avoid(
                             "Do not use --force-new-cluster, wipe a member, or start one that has no data.",
-                            DOES_NOT_HELP),
+                            NOT_RECOMMENDED),
             failure("quorum-unknown", BLOCKING)
                     .provenBy(Evidence::quorumUnknown)
                     .unless(ClusterEvidence::staleCa)
@@ -509,7 +513,7 @@ final class FailureCatalogue {
                     .because("A member that rejects this agent, or that it cannot reach, may still serve clients.")
                     .next("If members reject this agent, check its certificate and login: etcd-agent --check-config")
                     .next(NextSteps::restoreQuorum)
-                    .avoid("Do not rebuild the cluster before you know that its quorum is lost.", DOES_NOT_HELP),
+                    .avoid("Do not rebuild the cluster before you know that its quorum is lost.", NOT_RECOMMENDED),
             failure("corrupt", BLOCKING)
                     .logs("etcdserver: corrupt cluster")
                     .logs("alarm CORRUPT raised", "alarm raised.*CORRUPT")
@@ -526,7 +530,7 @@ final class FailureCatalogue {
                     .next("Then, on its host: etcd-agentctl recover --override data-unusable --reason 'hash mismatch'")
                     .next("If no majority agrees, stop all but the member that you trust, and on its host:"
                             + " etcd-agentctl rebuild --dry-run")
-                    .avoid("Do not disarm the alarm while the odd member runs.", HUMAN),
+                    .avoid("Do not disarm the alarm while the odd member runs.", OPERATOR_DECISION),
             failure("no-space", BLOCKING)
                     .logs("mvcc: database space exceeded")
                     .logs("exceeded backend quota")
@@ -537,19 +541,19 @@ final class FailureCatalogue {
                     .next(NextSteps::repairOthersFirst)
                     .next("See how to free space, one member at a time: etcd-agentctl alarms clear --dry-run")
                     .next("Do it: etcd-agentctl alarms clear")
-                    .avoid("Do not raise the quota before you know what fills it.", DOES_NOT_HELP),
+                    .avoid("Do not raise the quota before you know what fills it.", NOT_RECOMMENDED),
             failure("clock-differs", HINT)
                     .logs("prober found high clock drift", "the clock difference against peer .* is too high")
                     .means("The clocks of this host and of another member's host differ by more than a second.")
                     .next("On both hosts: timedatectl; chronyc tracking")
-                    .avoid("Do not step the clock of the leader.", DOES_NOT_HELP),
+                    .avoid("Do not step the clock of the leader.", NOT_RECOMMENDED),
             failure("peer-unreachable", HINT)
                     .logs("prober detected unhealthy status", "health check for peer [0-9a-f]+ could not connect")
                     .needs(Evidence::otherMemberNotServing)
                     .unless(Evidence::noVoterServes)
                     .means("etcd cannot reach another member.")
                     .next("On that member's host: etcd-agentctl diagnose")
-                    .avoid("Do not restart this member: it is not the cause.", DOES_NOT_HELP),
+                    .avoid("Do not restart this member: it is not the cause.", NOT_RECOMMENDED),
             failure("slow-disk", HINT)
                     .logs("failed to send out heartbeat on time")
                     .logs("slow fdatasync")
@@ -559,7 +563,7 @@ final class FailureCatalogue {
                     .unless(Evidence::noVoterServes)
                     .means("The disk or the processor of this host is too slow for etcd.")
                     .next("iostat -x 1 5; move other writers off this disk, or etcd to a faster one")
-                    .avoid("Do not restart members because of this: elections make it worse.", DOES_NOT_HELP),
+                    .avoid("Do not restart members because of this: elections make it worse.", NOT_RECOMMENDED),
 
             // --- Exits that none of the above explains ---
             failure("settings-refused", FATAL)
@@ -568,7 +572,7 @@ final class FailureCatalogue {
                     .means("etcd exited before it opened its data, so the cause is its settings or its host.")
                     .next("Correct what the line names: {settings}")
                     .thenStart()
-                    .avoid(DATA_IS_FINE, DOES_NOT_HELP),
+                    .avoid(DATA_IS_FINE, NOT_RECOMMENDED),
             failure("crashed-loading-data", FATAL)
                     .kind(FALLBACK)
                     .provenBy(ExitEvidence::crashedWhileLoadingData)
@@ -577,7 +581,7 @@ final class FailureCatalogue {
                     .next("Check the backend file: etcd-agentctl db check --file {data}/member/snap/db")
                     .next(
                             "Replace the member: etcd-agentctl recover --override data-unusable --reason 'crash at start'")
-                    .avoid(NO_WIPE, HUMAN),
+                    .avoid(NO_WIPE, OPERATOR_DECISION),
             failure("ended-with-an-error", FATAL)
                     .kind(FALLBACK)
                     .provenBy(ExitEvidence::exited)
@@ -587,7 +591,7 @@ final class FailureCatalogue {
                     .next("Read the lines before it: {log}")
                     .next("Search etcd's issues for the line; a newer patch version may start with the same data.")
                     .thenStart()
-                    .avoid("Do not wipe {data} before you know the cause.", HUMAN));
+                    .avoid("Do not wipe {data} before you know the cause.", OPERATOR_DECISION));
 
     /** etcd rejects strangers every day, which is not a failure. Since 3.5 its message says whether it was a client. */
     private static final String REFUSED_CLIENT = "rejected connection on client endpoint";

@@ -19,10 +19,10 @@ public final class NextStartDiagnosis {
 
     public static DiagnosisReport add(DiagnosisReport report, PreflightReport preflight) {
         List<FindingView> findings = new ArrayList<>(report.findings());
-        List<String> unchecked = new ArrayList<>(report.unseen());
+        List<String> unchecked = new ArrayList<>(report.skippedChecks());
         boolean dataDiagnosed =
-                findings.stream().anyMatch(finding -> finding.recovery() != RecoveryAdvice.DOES_NOT_HELP);
-        boolean exitQuoted = !report.well() && findings.stream().anyMatch(finding -> finding.evidence() != null);
+                findings.stream().anyMatch(finding -> finding.recovery() != RecoveryAdvice.NOT_RECOMMENDED);
+        boolean exitQuoted = !report.healthy() && findings.stream().anyMatch(finding -> finding.evidence() != null);
         for (PreflightFinding finding : preflight.findings()) {
             switch (finding.severity()) {
                 case UNKNOWN -> unchecked.add(finding.message());
@@ -41,7 +41,7 @@ public final class NextStartDiagnosis {
                 }
                 // An ignored setting may be why etcd fails, but it is no fault in a healthy member.
                 case WARNING -> {
-                    if (!report.well()) {
+                    if (!report.healthy()) {
                         findings.add(view(finding));
                     }
                 }
@@ -52,11 +52,11 @@ public final class NextStartDiagnosis {
                 report.memberId(),
                 report.memberName(),
                 report.host(),
-                report.well(),
-                report.standing(),
+                report.healthy(),
+                report.summary(),
                 findings,
                 report.ruledOut(),
-                report.lastLines(),
+                report.logTail(),
                 unchecked,
                 report.checkedAt());
     }
@@ -72,6 +72,6 @@ public final class NextStartDiagnosis {
                 finding.blocksRestart()
                         ? "Do not start or restart etcd, or reboot this host, before this is fixed."
                         : "Do not replace the member because of this.",
-                aboutData ? RecoveryAdvice.HUMAN : RecoveryAdvice.DOES_NOT_HELP);
+                aboutData ? RecoveryAdvice.OPERATOR_DECISION : RecoveryAdvice.NOT_RECOMMENDED);
     }
 }

@@ -3,7 +3,7 @@ package io.etcdagent.daemon.etcd;
 import io.etcdagent.daemon.tls.AgentPem;
 import io.etcdagent.daemon.tls.CipherOrder;
 import io.etcdagent.daemon.tls.RenewedFiles;
-import io.etcdagent.protocol.tls.CertifiedKey;
+import io.etcdagent.protocol.tls.KeyManagers;
 import io.etcdagent.protocol.tls.TlsFilesException;
 import io.grpc.netty.GrpcSslContexts;
 import io.netty.handler.codec.http2.Http2SecurityUtil;
@@ -98,7 +98,7 @@ public final class CurrentTls {
                 .ciphers(CipherOrder.cheapestFirst(Http2SecurityUtil.CIPHERS), SupportedCipherSuiteFilter.INSTANCE)
                 .trustManager(AgentPem.of(files.ca()).trustManager());
         if (files.cert().isPresent() && files.key().isPresent()) {
-            builder.keyManager(CertifiedKey.read(
+            builder.keyManager(KeyManagers.read(
                     AgentPem.of(files.cert().get()), AgentPem.of(files.key().get())));
         }
         try {

@@ -75,16 +75,16 @@ public final class DiskSpaceGate {
     }
 
     private static Finding known(String label, long required, long free, String remedy) {
-        String evidence = label + " needs " + FileSize.of(required) + " of disk space to defragment, and has "
-                + FileSize.of(free);
+        String evidence = label + " needs " + FileSize.format(required) + " of disk space to defragment, and has "
+                + FileSize.format(free);
         return free >= required
                 ? open(evidence + ".")
-                : closed(evidence + ": " + FileSize.of(required - free) + " is missing.", remedy);
+                : closed(evidence + ": " + FileSize.format(required - free) + " is missing.", remedy);
     }
 
     private static Finding unknown(String label, long required, String remedy) {
         return closed(
-                label + " needs " + FileSize.of(required)
+                label + " needs " + FileSize.format(required)
                         + " of disk space to defragment, and no agent confirms that it has that much.",
                 remedy);
     }

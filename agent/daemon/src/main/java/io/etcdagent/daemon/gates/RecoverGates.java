@@ -318,9 +318,10 @@ public final class RecoverGates {
                     "The data directory is not known, so neither is its free space.",
                     "Clear the gate data-directory first");
         }
-        String words = "The new data needs " + FileSize.of(room.needed()) + " next to the old, which is kept, and "
-                + FileSize.of(room.free()) + " is free; the snapshot needs " + FileSize.of(room.snapshotNeeded())
-                + " of " + FileSize.of(room.snapshotFree()) + ".";
+        String words = "The new data needs " + FileSize.format(room.needed()) + " next to the old, which is kept, and "
+                + FileSize.format(room.free()) + " is free; the snapshot needs "
+                + FileSize.format(room.snapshotNeeded())
+                + " of " + FileSize.format(room.snapshotFree()) + ".";
         return room.free() >= room.needed() && room.snapshotFree() >= room.snapshotNeeded()
                 ? open(words)
                 : closed(

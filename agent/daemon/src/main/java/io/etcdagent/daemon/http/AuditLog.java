@@ -71,11 +71,11 @@ public final class AuditLog {
     }
 
     private static String kind(Caller caller) {
-        return caller.client() + " role=" + caller.role().word();
+        return caller.client() + " role=" + caller.role().wireName();
     }
 
     private static String who(Caller caller) {
-        return caller.name() + " role=" + caller.role().word();
+        return caller.name() + " role=" + caller.role().wireName();
     }
 
     private static String what(Request request) {

@@ -3,7 +3,7 @@ package io.etcdagent.daemon.http;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.Problem;
 import io.etcdagent.protocol.Problem.ConflictView;
-import io.etcdagent.protocol.Word;
+import io.etcdagent.protocol.WireEnum;
 import java.util.List;
 import java.util.Optional;
 
@@ -11,7 +11,7 @@ import java.util.Optional;
  * Every kind of problem that the API answers with (RFC 9457). Clients decide by the type's URI, so a constant is never
  * renamed, and its meaning never changes.
  */
-public enum ProblemType implements Word {
+public enum ProblemType implements WireEnum {
     BAD_REQUEST(400, "The request cannot be carried out"),
     FORBIDDEN(403, "Your role may not do this"),
     DENIED_BY_ETCD(403, "etcd does not let the agent do this"),
@@ -39,7 +39,7 @@ public enum ProblemType implements Word {
 
     /** The URI reference that names this type, relative to the root of the API. */
     public String uri() {
-        return "/problems/" + word();
+        return "/problems/" + wireName();
     }
 
     public int status() {

@@ -224,7 +224,7 @@ final class ResponseStream implements Runnable, Output, Response.Subscriber<Reco
     }
 
     private ByteBuf line(Record message) {
-        return Unpooled.wrappedBuffer(Messages.bytes(message), new byte[] {LINE_END});
+        return Unpooled.wrappedBuffer(Messages.toBytes(message), new byte[] {LINE_END});
     }
 
     /** Sends an empty line, which shows that the stream is alive; only between two lines. */

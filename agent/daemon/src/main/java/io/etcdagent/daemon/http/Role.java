@@ -1,9 +1,9 @@
 package io.etcdagent.daemon.http;
 
-import io.etcdagent.protocol.Word;
+import io.etcdagent.protocol.WireEnum;
 
 /** What a caller may do; each role includes those before it. */
-public enum Role implements Word {
+public enum Role implements WireEnum {
     /** Nothing. */
     NONE,
     /** Health, status, gates, lock, metrics. */

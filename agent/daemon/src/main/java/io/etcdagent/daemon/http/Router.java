@@ -115,7 +115,7 @@ public final class Router {
     }
 
     Response.Document document(Problem problem) {
-        return new Response.Document(problem.status(), Routes.PROBLEM_JSON, Messages.compact(problem));
+        return new Response.Document(problem.status(), Routes.PROBLEM_JSON, Messages.toJson(problem));
     }
 
     /**
@@ -168,8 +168,8 @@ public final class Router {
         Caller caller = request.caller();
         if (!caller.role().includes(route.role())) {
             throw ProblemType.FORBIDDEN.refusal(route + " needs the role "
-                    + route.role().word() + "; you, " + caller.name() + ", have "
-                    + caller.role().word() + ". " + remedy);
+                    + route.role().wireName() + "; you, " + caller.name() + ", have "
+                    + caller.role().wireName() + ". " + remedy);
         }
         // A parameter that would be ignored, such as ?dryRun=true, must not turn into the real thing.
         if (route.method() != Method.GET && request.hasQuery()) {

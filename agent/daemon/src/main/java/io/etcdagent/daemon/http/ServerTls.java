@@ -2,7 +2,7 @@ package io.etcdagent.daemon.http;
 
 import io.etcdagent.daemon.tls.AgentPem;
 import io.etcdagent.daemon.tls.CipherOrder;
-import io.etcdagent.protocol.tls.CertifiedKey;
+import io.etcdagent.protocol.tls.KeyManagers;
 import io.etcdagent.protocol.tls.TlsFilesException;
 import io.netty.handler.codec.http2.Http2SecurityUtil;
 import io.netty.handler.ssl.ClientAuth;
@@ -45,7 +45,7 @@ record ServerTls(SslContext context, X509TrustManager clients) {
      *     the certificate
      */
     static ServerTls read(TlsListener.Files files) throws TlsFilesException {
-        KeyManagerFactory own = CertifiedKey.read(AgentPem.of(files.cert()), AgentPem.of(files.key()));
+        KeyManagerFactory own = KeyManagers.read(AgentPem.of(files.cert()), AgentPem.of(files.key()));
         X509TrustManager clients = AgentPem.of(files.clientCa()).trustManager();
         try {
             SslContext context = SslContextBuilder.forServer(own)

@@ -120,18 +120,18 @@ public final class AgentMetrics {
     static void health(PrometheusText page, HealthObservation seen, HealthReport report) {
         page.put("etcd_agent_health_stale", report.node().stale());
         for (Verdict verdict : Verdict.values()) {
-            page.put("etcd_agent_cluster_verdict", report.cluster().verdict() == verdict, verdict.word());
-            page.put("etcd_agent_node_verdict", report.node().verdict() == verdict, verdict.word());
+            page.put("etcd_agent_cluster_verdict", report.cluster().verdict() == verdict, verdict.wireName());
+            page.put("etcd_agent_node_verdict", report.node().verdict() == verdict, verdict.wireName());
         }
         for (MemberHealth member : report.members()) {
             for (MemberVerdict verdict : MemberVerdict.values()) {
                 boolean so = member.verdict() == verdict;
-                page.put("etcd_agent_member_verdict", so, member.name(), member.id(), verdict.word());
+                page.put("etcd_agent_member_verdict", so, member.name(), member.id(), verdict.wireName());
             }
         }
         for (CheckView check : report.checks()) {
             for (CheckState state : CheckState.values()) {
-                page.put("etcd_agent_check_state", check.state() == state, check.id(), state.word());
+                page.put("etcd_agent_check_state", check.state() == state, check.id(), state.wireName());
             }
         }
         page.put("etcd_agent_unit_active", seen.unit().map(UnitState::active).orElse(false));
@@ -242,8 +242,8 @@ public final class AgentMetrics {
             Disruption record = present.standing().disruption();
             String name = record.memberName();
             String id = record.memberId();
-            String kind = record.kind().word();
-            page.put("etcd_agent_disruption", 1, name, id, kind, record.phase().word());
+            String kind = record.kind().wireName();
+            page.put("etcd_agent_disruption", 1, name, id, kind, record.phase().wireName());
             try {
                 long since = Instant.parse(record.since()).getEpochSecond();
                 page.put("etcd_agent_disruption_start_timestamp_seconds", since, name, id, kind);
@@ -256,7 +256,7 @@ public final class AgentMetrics {
 
     static void operations(PrometheusText page, Optional<OperationKind> running, PendingWork left) {
         for (OperationKind kind : OperationKind.values()) {
-            page.put("etcd_agent_operation_running", running.equals(Optional.of(kind)), kind.word());
+            page.put("etcd_agent_operation_running", running.equals(Optional.of(kind)), kind.wireName());
         }
         page.put("etcd_agent_leftover", left instanceof PendingWork.Unfinished, "owed");
         page.put("etcd_agent_leftover", left instanceof PendingWork.NotBack, "away");
@@ -267,11 +267,11 @@ public final class AgentMetrics {
         for (RolloutState state : RolloutState.values()) {
             // A planned rollout is not in etcd.
             if (state != RolloutState.PLANNED) {
-                page.put("etcd_agent_rollout_state", newest.state() == state, state.word());
+                page.put("etcd_agent_rollout_state", newest.state() == state, state.wireName());
             }
         }
         for (RolloutMemberState state : RolloutMemberState.values()) {
-            page.put("etcd_agent_rollout_members", newest.in(state).size(), state.word());
+            page.put("etcd_agent_rollout_members", newest.membersInState(state).size(), state.wireName());
         }
     }
 

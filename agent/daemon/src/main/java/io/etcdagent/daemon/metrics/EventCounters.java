@@ -75,7 +75,7 @@ public final class EventCounters {
         for (OperationKind kind : OperationKind.values()) {
             for (OperationState state : OperationState.values()) {
                 if (state != OperationState.RUNNING) {
-                    count(0, OPERATIONS, kind.word(), state.word());
+                    count(0, OPERATIONS, kind.wireName(), state.wireName());
                 }
             }
         }
@@ -97,7 +97,7 @@ public final class EventCounters {
 
     private synchronized void time(OperationKind kind, Phase phase, long millis) {
         double seconds = millis / 1e3;
-        phases.compute(List.of(kind.word(), phase.word()), (same, known) -> {
+        phases.compute(List.of(kind.wireName(), phase.wireName()), (same, known) -> {
             Histogram before = known == null ? EMPTY : known;
             return new Histogram(
                     before.buckets().stream()
@@ -143,7 +143,7 @@ public final class EventCounters {
                 begunMillis = event.elapsedMillis();
             }
             if (over) {
-                count(1, OPERATIONS, kind.word(), now.state().word());
+                count(1, OPERATIONS, kind.wireName(), now.state().wireName());
             }
             if (now.state() == OperationState.REFUSED) {
                 refused(now.gates());

@@ -398,7 +398,7 @@ final class CrashRecovery {
                 deps.journal().writeIfPossible(stop.at(Phase.START));
                 return bringBack(left);
             }
-            deps.journal().writeIfPossible(stop.at(Phase.BETWEEN));
+            deps.journal().writeIfPossible(stop.at(Phase.HOOK));
         }
         String words = words(left.node().label(), stop);
         if (left.record().isEmpty()) {
@@ -407,7 +407,7 @@ final class CrashRecovery {
         }
         DisruptionRecord.Standing record = left.record().get();
         if (record.disruption().operation().equals(stop.operation())
-                && record.disruption().phase() != Phase.BETWEEN) {
+                && record.disruption().phase() != Phase.HOOK) {
             completeRecord(record);
         }
         return stayDown(record.disruption(), words);
@@ -420,7 +420,7 @@ final class CrashRecovery {
      */
     private void completeRecord(DisruptionRecord.Standing record) {
         try {
-            deps.record().advance(record, Phase.BETWEEN);
+            deps.record().advance(record, Phase.HOOK);
         } catch (CoordinationException failure) {
             log.warn("{}", failure.getMessage());
         }
@@ -539,7 +539,7 @@ final class CrashRecovery {
         if (left.running().isPresent()) {
             JournalEntry entry = left.running().get();
             JournalEntry ended = wasRebooted(entry) && verified
-                    ? entry.at(Phase.CLEAR).ended(OperationState.SUCCEEDED)
+                    ? entry.at(Phase.CLEANUP).ended(OperationState.SUCCEEDED)
                     : (wasRestarted(entry) ? entry.at(Phase.START) : entry).ended(OperationState.FAILED);
             deps.journal().write(verified ? ended : ended.withMismatch());
         }

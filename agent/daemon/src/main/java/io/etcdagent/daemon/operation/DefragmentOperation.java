@@ -7,7 +7,7 @@ import io.etcdagent.daemon.gates.Gate;
 import io.etcdagent.protocol.FileSize;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.OperationState;
-import io.etcdagent.protocol.OperationView.BackendSpace;
+import io.etcdagent.protocol.OperationView.DbSizeChange;
 import io.etcdagent.protocol.Phase;
 import java.time.Duration;
 import java.util.List;
@@ -69,7 +69,7 @@ final class DefragmentOperation extends Operation {
     static String defragment(EtcdConnection member, String label, MemberStatus before, OperationRun run)
             throws InterruptedException {
         Duration timeout = before.timeToReadAll();
-        run.say(label + " is rewriting its backend file of " + FileSize.of(before.dbSize())
+        run.say(label + " is rewriting its backend file of " + FileSize.format(before.dbSize())
                 + " and does not answer until it is done; the timeout is " + timeout.toSeconds() + " s");
         try {
             run.call("defragment", () -> member.defragment(timeout));
@@ -127,13 +127,13 @@ final class DefragmentOperation extends Operation {
             return done() ? OperationState.SUCCEEDED : OperationState.FAILED;
         }
 
-        Optional<BackendSpace> space() {
-            return done() ? after.map(bytes -> new BackendSpace(before, bytes)) : Optional.empty();
+        Optional<DbSizeChange> space() {
+            return done() ? after.map(bytes -> new DbSizeChange(before, bytes)) : Optional.empty();
         }
 
         String words(LocalNode node) {
-            String sizeBefore = FileSize.of(before);
-            String sizeAfter = after.map(FileSize::of).orElse("an unknown size");
+            String sizeBefore = FileSize.format(before);
+            String sizeAfter = after.map(FileSize::format).orElse("an unknown size");
             if (!done()) {
                 return node.label() + " is healthy, but may not have been defragmented: " + problem
                         + "; its backend file was " + sizeBefore + " and is now " + sizeAfter

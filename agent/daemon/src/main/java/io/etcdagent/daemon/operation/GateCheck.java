@@ -54,11 +54,11 @@ public record GateCheck(Dependencies deps) {
         Set<String> soft = overridable(kind);
         for (String name : overrides(request)) {
             if (!soft.contains(name)) {
-                throw unsupported("the gate " + name + " cannot be overridden for the operation " + kind.word()
+                throw unsupported("the gate " + name + " cannot be overridden for the operation " + kind.wireName()
                         + (soft.isEmpty() ? ", nor can any other" : "; these can: " + String.join(", ", soft)));
             }
         }
-        String step = request.between();
+        String step = request.hook();
         if (step != null) {
             if (kind != OperationKind.RESTART) {
                 throw unsupported("only a restart runs a step between stop and start");
@@ -314,15 +314,15 @@ public record GateCheck(Dependencies deps) {
         return diagnosis.findings().stream()
                 .findFirst()
                 .map(GateCheck::causeBy)
-                .orElseGet(() -> new FailureCause.Unknown(diagnosis.standing() + " Its log shows no known error."));
+                .orElseGet(() -> new FailureCause.Unknown(diagnosis.summary() + " Its log shows no known error."));
     }
 
     private static FailureCause causeBy(FindingView finding) {
-        String steps = String.join("; ", finding.next());
+        String steps = String.join("; ", finding.nextSteps());
         return switch (finding.recovery()) {
-            case MENDS -> new FailureCause.RepairedByRecovery(finding.id(), finding.diagnosis());
-            case HUMAN -> new FailureCause.OperatorDecision(finding.id(), finding.diagnosis(), steps);
-            case DOES_NOT_HELP -> new FailureCause.NotRepairedByRecovery(finding.id(), finding.diagnosis(), steps);
+            case RECOMMENDED -> new FailureCause.RepairedByRecovery(finding.id(), finding.diagnosis());
+            case OPERATOR_DECISION -> new FailureCause.OperatorDecision(finding.id(), finding.diagnosis(), steps);
+            case NOT_RECOMMENDED -> new FailureCause.NotRepairedByRecovery(finding.id(), finding.diagnosis(), steps);
         };
     }
 }

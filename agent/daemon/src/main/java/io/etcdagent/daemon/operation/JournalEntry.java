@@ -91,9 +91,9 @@ public record JournalEntry(
                 node.member().hex(),
                 null,
                 boot.orElse(null),
-                OperationRequest.settle(request.settleSeconds()).toMillis(),
+                OperationRequest.settleTime(request.settleSeconds()).toMillis(),
                 Objects.requireNonNullElse(request.overrides(), List.of()),
-                request.between(),
+                request.hook(),
                 Objects.requireNonNullElse(request.reason(), "").strip(),
                 requestedBy,
                 startedAt,
@@ -152,7 +152,7 @@ public record JournalEntry(
     }
 
     boolean reboots() {
-        return OperationRequest.reboots(between) || kind == OperationKind.REBOOT_LOCK;
+        return OperationRequest.isRebootHook(between) || kind == OperationKind.REBOOT_LOCK;
     }
 
     boolean running() {

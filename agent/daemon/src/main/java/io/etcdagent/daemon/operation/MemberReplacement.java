@@ -520,7 +520,7 @@ final class MemberReplacement {
         Look look(ClusterView cluster, long dataBytes) {
             boolean more = dataBytes > bytes;
             bytes = Math.max(bytes, dataBytes);
-            String data = "; it has " + FileSize.of(dataBytes) + " of data";
+            String data = "; it has " + FileSize.format(dataBytes) + " of data";
             Optional<MemberStatus> own =
                     cluster.status(id).filter(status -> status.memberId().equals(id));
             if (own.isEmpty()) {

@@ -16,7 +16,7 @@ import io.etcdagent.daemon.time.Deadline;
 import io.etcdagent.protocol.FileSize;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.OperationState;
-import io.etcdagent.protocol.OperationView.BackendSpace;
+import io.etcdagent.protocol.OperationView.DbSizeChange;
 import io.etcdagent.protocol.Phase;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -163,7 +163,7 @@ final class NospaceOperation extends Operation {
                 + "; the quota is "
                 + (configured.isEmpty()
                         ? "not known"
-                        : configured.getAsLong() < 0 ? "off" : FileSize.of(configured.getAsLong()))
+                        : configured.getAsLong() < 0 ? "off" : FileSize.format(configured.getAsLong()))
                 + "; the backend files: "
                 + members.stream().map(NospaceOperation::sizes).collect(Collectors.joining(", ")));
         run.say("plan: compact the history before revision " + compactTo(newest) + " (the newest is " + newest
@@ -192,8 +192,8 @@ final class NospaceOperation extends Operation {
 
     private static String sizes(MemberObservation seen) {
         MemberStatus status = seen.status().orElseThrow();
-        return seen.member().label() + " " + FileSize.of(status.dbSize()) + ", in use "
-                + FileSize.of(status.dbSizeInUse());
+        return seen.member().label() + " " + FileSize.format(status.dbSize()) + ", in use "
+                + FileSize.format(status.dbSizeInUse());
     }
 
     /** Keeps as many revisions besides the newest as were asked for. */
@@ -280,8 +280,8 @@ final class NospaceOperation extends Operation {
         if (!problem.isEmpty() && after >= before) {
             throw NotStopped.failed(label + " was not defragmented, and no other member will be: " + problem);
         }
-        run.say(label + " is healthy again: its backend file went from " + FileSize.of(before) + " to "
-                + FileSize.of(after));
+        run.say(label + " is healthy again: its backend file went from " + FileSize.format(before) + " to "
+                + FileSize.format(after));
         refuseIfTooLittleWasFreed(label, before, after, compacted);
         return true;
     }
@@ -363,7 +363,7 @@ final class NospaceOperation extends Operation {
         if (!isWellBelow(after, limit)) {
             throw NotStopped.failed("the history before revision " + compacted + " is gone and " + label
                     + " was defragmented, but it still uses "
-                    + FileSize.of(after) + " of " + FileSize.of(limit)
+                    + FileSize.format(after) + " of " + FileSize.format(limit)
                     + ": no other member is defragmented. Delete keys that are not needed, which etcd allows"
                     + " despite the alarm (list them: etcdctl get --prefix --keys-only --limit 1000 PREFIX;"
                     + " then: etcdctl del --prefix PREFIX), and try again. Or " + raiseQuota(after));
@@ -373,7 +373,7 @@ final class NospaceOperation extends Operation {
     // ---- disarm ----
 
     private Result disarm(ClusterView cluster, long before, long compacted) throws NotStopped {
-        run.begin(Phase.CLEAR, "disarming the alarms, and trying a write at every member");
+        run.begin(Phase.CLEANUP, "disarming the alarms, and trying a write at every member");
         try {
             for (Alarm alarm : cluster.alarms()) {
                 etcd.ask(CALL_TIMEOUT, (member, deadline) -> {
@@ -397,12 +397,13 @@ final class NospaceOperation extends Operation {
                 () -> {},
                 new Result(
                         OperationState.SUCCEEDED,
-                        "every member accepts writes again: the backend files went from " + FileSize.of(before) + " to "
-                                + FileSize.of(after) + " in total, and the history before revision " + compacted
+                        "every member accepts writes again: the backend files went from " + FileSize.format(before)
+                                + " to "
+                                + FileSize.format(after) + " in total, and the history before revision " + compacted
                                 + " is gone; to keep them from filling up again, find out what writes so much, and"
                                 + " check the automatic compaction (--auto-compaction-retention)",
                         List.of(),
                         false,
-                        Optional.of(new BackendSpace(before, after))));
+                        Optional.of(new DbSizeChange(before, after))));
     }
 }

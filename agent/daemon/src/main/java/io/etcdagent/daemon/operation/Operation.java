@@ -3,7 +3,7 @@ package io.etcdagent.daemon.operation;
 import io.etcdagent.daemon.gates.Gate;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.OperationState;
-import io.etcdagent.protocol.OperationView.BackendSpace;
+import io.etcdagent.protocol.OperationView.DbSizeChange;
 import io.etcdagent.protocol.Phase;
 import java.util.List;
 import java.util.Optional;
@@ -49,7 +49,7 @@ abstract class Operation {
             String message,
             List<GateView> gates,
             boolean unfinished,
-            Optional<BackendSpace> space) {
+            Optional<DbSizeChange> space) {
 
         static Result of(OperationState state, String message) {
             return of(state, message, List.of());
@@ -101,7 +101,7 @@ abstract class Operation {
         }
 
         static NotStopped cancelled(OperationRun run) {
-            return new NotStopped(Result.of(OperationState.CANCELLED, "cancelled on request; " + run.nothingDone()));
+            return new NotStopped(Result.of(OperationState.CANCELED, "cancelled on request; " + run.nothingDone()));
         }
 
         /** How the operation ends if everything can be undone. */

@@ -10,7 +10,7 @@ import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.OperationEvent;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.OperationView;
-import io.etcdagent.protocol.OperationView.BackendSpace;
+import io.etcdagent.protocol.OperationView.DbSizeChange;
 import io.etcdagent.protocol.Phase;
 import java.time.Duration;
 import java.util.ArrayDeque;
@@ -167,7 +167,7 @@ public final class OperationEvents implements MemberStart.Listener {
     }
 
     private synchronized void change(
-            OperationState state, Phase phase, String message, List<GateView> gates, @Nullable BackendSpace space) {
+            OperationState state, Phase phase, String message, List<GateView> gates, @Nullable DbSizeChange space) {
         if (state == view.state() && phase == view.phase() && message.equals(view.message())) {
             return;
         }
@@ -196,18 +196,18 @@ public final class OperationEvents implements MemberStart.Listener {
         log.atLevel(view.state() == OperationState.FAILED ? Level.WARN : Level.INFO)
                 .log(
                         "{} {} of {}, {}: {}",
-                        view.kind().word(),
+                        view.kind().wireName(),
                         view.id(),
                         member,
-                        over ? view.state().word() : view.phase().word(),
+                        over ? view.state().wireName() : view.phase().wireName(),
                         view.message());
         if (over) {
             // Audited before the followers are notified: if the agent dies in between, it notifies them after its
             // restart.
             audit(
                     view.requestedBy(),
-                    view.kind().word() + " " + view.id() + " of " + member,
-                    view.state().word() + " in phase " + view.phase().word() + ": " + view.message());
+                    view.kind().wireName() + " " + view.id() + " of " + member,
+                    view.state().wireName() + " in phase " + view.phase().wireName() + ": " + view.message());
         }
         long elapsed = elapsedBefore + (time.nanos() - begunAt) / 1_000_000;
         long sequence = events.isEmpty() ? 1 : newest() + 1;

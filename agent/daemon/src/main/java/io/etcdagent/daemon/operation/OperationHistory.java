@@ -209,7 +209,7 @@ public final class OperationHistory implements AutoCloseable {
                     ? Result.of(OperationState.SUCCEEDED, stopped.words())
                     : Result.of(
                             OperationState.RUNNING,
-                            "the agent was restarted in phase " + last.phase().word()
+                            "the agent was restarted in phase " + last.phase().wireName()
                                     + " and is finishing the operation; see: etcd-agentctl status");
         }
         if (last.state() != OperationState.FAILED) {
@@ -222,7 +222,7 @@ public final class OperationHistory implements AutoCloseable {
         }
         return Result.of(
                 OperationState.FAILED,
-                "the agent was restarted in phase " + last.phase().word() + "; "
+                "the agent was restarted in phase " + last.phase().wireName() + "; "
                         + (last.kind().mayHaveTouchedEtcd(last.phase())
                                 ? "what was left to do is done"
                                 : operation.kind().nothingDone()));

@@ -315,7 +315,7 @@ final class OperationRun {
             // Read again first, because the last write may have been made although its answer was lost.
             record = Optional.of(deps.record().advance(deps.record().reread(record.get()), phase));
         } catch (CoordinationException failure) {
-            log.warn("phase {} could not be recorded in etcd; continuing: {}", phase.word(), failure.getMessage());
+            log.warn("phase {} could not be recorded in etcd; continuing: {}", phase.wireName(), failure.getMessage());
         }
     }
 
@@ -532,10 +532,10 @@ final class OperationRun {
      * @param result how it ends if all can be removed
      */
     Result finish(String message, CleanUp cleanUp, Result result) {
-        entry = entry.at(Phase.CLEAR);
+        entry = entry.at(Phase.CLEANUP);
         deps.journal().writeIfPossible(entry);
         // The record is not updated, because it is removed now.
-        events.enter(Phase.CLEAR, message);
+        events.enter(Phase.CLEANUP, message);
         try {
             cleanUp.run();
         } catch (UnitException | CoordinationException failure) {

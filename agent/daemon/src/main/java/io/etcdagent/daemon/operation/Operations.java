@@ -289,8 +289,8 @@ public final class Operations implements AutoCloseable {
             OperationView busy = running.get();
             throw new RequestRefused(
                     Why.CONFLICT,
-                    "operation " + busy.id() + " (" + busy.kind().word() + ", "
-                            + busy.phase().word()
+                    "operation " + busy.id() + " (" + busy.kind().wireName() + ", "
+                            + busy.phase().wireName()
                             + ") is running on this node; see: etcd-agentctl operations",
                     ConflictView.of(busy));
         }
@@ -377,14 +377,14 @@ public final class Operations implements AutoCloseable {
     public OperationView cancel(String id) throws RequestRefused {
         Accepted known = find(id);
         OperationView view = known.view();
-        if (view.state() == OperationState.CANCELLED) {
+        if (view.state() == OperationState.CANCELED) {
             // The caller repeats the request because the answer was lost.
             return view;
         }
         if (view.state() != OperationState.RUNNING) {
             throw new RequestRefused(
                     Why.CONFLICT,
-                    "operation " + id + " has already ended: " + view.state().word(),
+                    "operation " + id + " has already ended: " + view.state().wireName(),
                     ConflictView.of(view));
         }
         if (known.operation()
@@ -392,7 +392,7 @@ public final class Operations implements AutoCloseable {
                 .isEmpty()) {
             throw new RequestRefused(
                     Why.CONFLICT,
-                    "operation " + id + " is in phase " + view.phase().word() + " and can no longer be cancelled",
+                    "operation " + id + " is in phase " + view.phase().wireName() + " and can no longer be cancelled",
                     ConflictView.of(view));
         }
         return known.view();
@@ -612,10 +612,10 @@ public final class Operations implements AutoCloseable {
                 .filter(operation -> !operation.run.cancel())
                 .isPresent();
         // The operation waits for the host to go down, and the host waits for this agent to exit.
-        boolean hostGoesDown = running.filter(accepted -> accepted.view().phase() == Phase.BETWEEN)
+        boolean hostGoesDown = running.filter(accepted -> accepted.view().phase() == Phase.HOOK)
                 .flatMap(Accepted::operation)
                 .filter(operation ->
-                        OperationRequest.reboots(operation.run.request().between()))
+                        OperationRequest.isRebootHook(operation.run.request().hook()))
                 .isPresent();
         if (!hostGoesDown
                 && !hasEnded(working)

@@ -28,7 +28,7 @@ final class RebootLockOperation extends Operation {
             stop.recheckAndCommit();
             // Written to the journal before the caller gets an answer, because the agent must find it there after the
             // reboot.
-            run.begin(Phase.BETWEEN, "the host may be rebooted");
+            run.begin(Phase.HOOK, "the host may be rebooted");
             return Result.of(
                     OperationState.SUCCEEDED,
                     "you can reboot the host of " + run.node().label()

@@ -358,7 +358,7 @@ final class RebuildOperation extends Operation {
             return plan();
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
-            return Result.of(OperationState.CANCELLED, "dry run: interrupted");
+            return Result.of(OperationState.CANCELED, "dry run: interrupted");
         }
     }
 

@@ -145,7 +145,7 @@ final class RecoverOperation extends Operation {
                             deps.connections().to(source.endpoint().orElseThrow()),
                             run.id(),
                             run.events()::stillRunning);
-            run.say("the snapshot of " + label + ", " + FileSize.of(taken.bytes()) + ", SHA-256 " + taken.sha256()
+            run.say("the snapshot of " + label + ", " + FileSize.format(taken.bytes()) + ", SHA-256 " + taken.sha256()
                     + ", is verified and saved: " + taken.path());
         } catch (SnapshotException failure) {
             throw NotStopped.failed(
@@ -163,7 +163,7 @@ final class RecoverOperation extends Operation {
         }
         if (earlier.isPresent()) {
             run.begin(
-                    Phase.MARK,
+                    Phase.RECORD,
                     "reusing the disruption record of this member: "
                             + earlier.get().describe());
         } else {
@@ -193,7 +193,7 @@ final class RecoverOperation extends Operation {
     /** Continues past the point of no return, where an earlier process of this agent, or an earlier attempt, ended. */
     private Result resume() throws InterruptedException {
         Phase phase = run.entry().phase();
-        run.events().enter(phase, "resuming the replacement in phase " + phase.word());
+        run.events().enter(phase, "resuming the replacement in phase " + phase.wireName());
         Optional.ofNullable(run.entry().replacement())
                 .flatMap(ReplacementPlan::added)
                 .ifPresent(run::setMember);
@@ -292,7 +292,7 @@ final class RecoverOperation extends Operation {
                 ? Optional.empty()
                 : deps.record().read();
         deps.repairs().restored().drop();
-        if (entry.phase().compareTo(Phase.ARM) >= 0) {
+        if (entry.phase().compareTo(Phase.ARM_TIMER) >= 0) {
             try {
                 deps.unit().rescueTimer().disarm();
                 if (entry.replacesMember()) {
@@ -312,7 +312,7 @@ final class RecoverOperation extends Operation {
                 "operation {} on member {} ended before it changed anything; start it again: etcd-agentctl {}",
                 entry.operation(),
                 entry.memberId(),
-                entry.kind().word());
+                entry.kind().wireName());
     }
 
     // ---- dry run ----

@@ -28,7 +28,7 @@ final class RestartOperation extends Operation {
     private static final int MOST_LINES_TOLD = 1000;
 
     private final SafeStop stop = new SafeStop(run);
-    private final Optional<String> between = Optional.ofNullable(run.request().between());
+    private final Optional<String> between = Optional.ofNullable(run.request().hook());
     private int linesTold;
 
     RestartOperation(OperationRun run) {
@@ -86,7 +86,7 @@ final class RestartOperation extends Operation {
      * @return what went wrong, empty when nothing did
      */
     private String runStep(String name) throws InterruptedException {
-        run.goOn(Phase.BETWEEN, "running the step " + name);
+        run.goOn(Phase.HOOK, "running the step " + name);
         try {
             BetweenSteps.Step step = deps.steps().begin(name);
             // If this agent exits meanwhile, the step goes on: it may be what upgrades the agent.
@@ -111,7 +111,7 @@ final class RestartOperation extends Operation {
             if (deadline.passed()) {
                 return new BetweenSteps.Ended(
                         false,
-                        (OperationRequest.reboots(step.name())
+                        (OperationRequest.isRebootHook(step.name())
                                         ? "the host did not go down within "
                                         : "it is stopped because it took longer than ")
                                 + deps.stepTimeout().toSeconds() + " s");
@@ -128,7 +128,7 @@ final class RestartOperation extends Operation {
      * etcd must not be started, nor its record removed, just before the host goes down.
      */
     static Optional<BetweenSteps.Ended> ended(BetweenSteps.Step step) throws UnitException {
-        return step.ended().filter(end -> !end.succeeded() || !OperationRequest.reboots(step.name()));
+        return step.ended().filter(end -> !end.succeeded() || !OperationRequest.isRebootHook(step.name()));
     }
 
     /** A failed look says nothing about the step, so it is repeated until the time is up. */

@@ -235,8 +235,8 @@ public final class RestoredData {
         long free = data.usableSpace();
         return free >= needed || Files.exists(directory().resolve(MADE))
                 ? Optional.empty()
-                : Optional.of("The new data needs " + FileSize.of(needed) + " next to the old, which is kept, and "
-                        + FileSize.of(free) + " is free in " + directory() + ".");
+                : Optional.of("The new data needs " + FileSize.format(needed) + " next to the old, which is kept, and "
+                        + FileSize.format(free) + " is free in " + directory() + ".");
     }
 
     /** Since etcd 3.6 only etcdutl restores snapshots; before 3.5 it did not exist. */

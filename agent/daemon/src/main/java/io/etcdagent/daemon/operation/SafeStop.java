@@ -146,7 +146,7 @@ final class SafeStop {
      * @throws NotStopped if leadership was not transferred
      */
     void transferLeadership() throws NotStopped, InterruptedException {
-        run.begin(Phase.HAND_OVER, "making sure that another member leads");
+        run.begin(Phase.MOVE_LEADER, "making sure that another member leads");
         ClusterView cluster = deps.cluster();
         run.recordBaseline(cluster);
         LocalNode node = run.node();
@@ -208,7 +208,7 @@ final class SafeStop {
 
     /** Writes the disruption record. From now on nobody else stops anything. */
     void writeRecord() throws NotStopped {
-        run.begin(Phase.MARK, "writing the disruption record");
+        run.begin(Phase.RECORD, "writing the disruption record");
         try {
             run.writeRecord(lock.orElseThrow().place());
         } catch (CoordinationException failure) {
@@ -235,7 +235,7 @@ final class SafeStop {
      * @param stopWithin how soon etcd must be stopped: the timer counts from now, and must not elapse before
      */
     void armRescueTimer(Duration stopWithin) throws NotStopped {
-        run.begin(Phase.ARM, deps.unit().rescueTimer().description());
+        run.begin(Phase.ARM_TIMER, deps.unit().rescueTimer().description());
         run.timerRenewal().armed();
         stopBy = Optional.of(deps.time().after(stopWithin));
         try {
@@ -248,7 +248,7 @@ final class SafeStop {
 
     /** Disarms the rescue timer: if an earlier operation left it armed, it would start an etcd that must stay down. */
     void disarmRescueTimer() throws NotStopped {
-        run.begin(Phase.ARM, "disarming the rescue timer, so that etcd stays down");
+        run.begin(Phase.ARM_TIMER, "disarming the rescue timer, so that etcd stays down");
         try {
             deps.unit().rescueTimer().disarm();
         } catch (UnitException failure) {

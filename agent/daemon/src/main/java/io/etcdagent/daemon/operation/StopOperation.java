@@ -39,7 +39,7 @@ final class StopOperation extends Operation {
                 return MemberStart.bringBack(run, problem);
             }
             // In the journal this operation stays running until a start.
-            run.goOn(Phase.BETWEEN, "etcd is down and stays down until it is started again");
+            run.goOn(Phase.HOOK, "etcd is down and stays down until it is started again");
             return Result.of(
                     OperationState.SUCCEEDED,
                     run.node().label()

@@ -80,8 +80,8 @@ public record Unlock(Dependencies deps, Operations operations) {
         Optional<OperationView> busy = operations.current();
         if (busy.isPresent()) {
             throw refused(
-                    "operation " + busy.get().id() + " (" + busy.get().kind().word() + ", "
-                            + busy.get().phase().word() + ") is running on " + label
+                    "operation " + busy.get().id() + " (" + busy.get().kind().wireName() + ", "
+                            + busy.get().phase().wireName() + ") is running on " + label
                             + " and removes the record when it ends; see: etcd-agentctl status");
         }
     }

@@ -7,7 +7,7 @@ import io.etcdagent.daemon.etcd.CertificateFile;
 import io.etcdagent.daemon.etcd.UrlHost;
 import io.etcdagent.daemon.preflight.PreflightFinding.Kind;
 import io.etcdagent.daemon.tls.AgentPem;
-import io.etcdagent.protocol.tls.CertifiedKey;
+import io.etcdagent.protocol.tls.KeyManagers;
 import io.etcdagent.protocol.tls.TlsFilesException;
 import java.io.IOException;
 import java.net.URI;
@@ -132,7 +132,7 @@ final class CertificateCheck {
             return Optional.empty();
         }
         try {
-            CertifiedKey.read(AgentPem.of(path.get()), AgentPem.of(key.get()));
+            KeyManagers.read(AgentPem.of(path.get()), AgentPem.of(key.get()));
             List<X509Certificate> chain = AgentPem.of(path.get()).certificates();
             CertificateFile certificate = CertificateFile.read(path.get());
             Optional<CertificateFacts> info = certificate.first();

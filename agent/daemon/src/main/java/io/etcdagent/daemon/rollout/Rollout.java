@@ -9,7 +9,7 @@ import io.etcdagent.daemon.operation.IdempotencyKey;
 import io.etcdagent.daemon.operation.RequestRefused;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.OperationView;
-import io.etcdagent.protocol.OperationView.BackendSpace;
+import io.etcdagent.protocol.OperationView.DbSizeChange;
 import io.etcdagent.protocol.Phase;
 import io.etcdagent.protocol.Problem.ConflictView;
 import io.etcdagent.protocol.RolloutKind;
@@ -108,7 +108,7 @@ public record Rollout(
     }
 
     boolean tooManyFailed() {
-        return view.in(RolloutMemberState.FAILED).size() > view.failureBudget();
+        return view.membersInState(RolloutMemberState.FAILED).size() > view.failureBudget();
     }
 
     /** The public view of a rollout that is only planned, with every gate as it is now. */
@@ -135,8 +135,8 @@ public record Rollout(
         return tooManyFailed()
                 ? Optional.empty()
                 : Stream.concat(
-                                view.in(RolloutMemberState.RUNNING).stream(),
-                                inOrder(view.in(RolloutMemberState.PENDING), leader).stream())
+                                view.membersInState(RolloutMemberState.RUNNING).stream(),
+                                inOrder(view.membersInState(RolloutMemberState.PENDING), leader).stream())
                         .findFirst();
     }
 
@@ -159,9 +159,9 @@ public record Rollout(
      * unchanged.
      */
     Rollout concluded(String now) {
-        List<RolloutMemberView> failed = view.in(RolloutMemberState.FAILED);
-        boolean allOver = view.in(RolloutMemberState.PENDING).isEmpty()
-                && view.in(RolloutMemberState.RUNNING).isEmpty();
+        List<RolloutMemberView> failed = view.membersInState(RolloutMemberState.FAILED);
+        boolean allOver = view.membersInState(RolloutMemberState.PENDING).isEmpty()
+                && view.membersInState(RolloutMemberState.RUNNING).isEmpty();
         if (active() && allOver && failed.isEmpty()) {
             return ended(RolloutState.SUCCEEDED, success(), now);
         }
@@ -178,7 +178,7 @@ public record Rollout(
 
     private String success() {
         int all = view.members().size();
-        int done = view.in(RolloutMemberState.SUCCEEDED).size();
+        int done = view.membersInState(RolloutMemberState.SUCCEEDED).size();
         String what = view.kind() == RolloutKind.RESTART ? "restarted" : "defragmented";
         return done == 0
                 ? "there was nothing to do: all members were skipped"
@@ -332,7 +332,7 @@ public record Rollout(
                 view.requestedBy(),
                 view.createdAt(),
                 endedAt,
-                view.between(),
+                view.hook(),
                 view.settleMillis(),
                 view.failureBudget(),
                 view.ifVersionOlderThan(),
@@ -352,13 +352,13 @@ public record Rollout(
     static RolloutMemberView become(
             RolloutMemberView member, RolloutMemberState state, String message, List<String> log, String now) {
         Phase phase = Objects.requireNonNullElse(member.phase(), Phase.QUEUE);
-        return become(member, state, phase, message, List.of(), log, member.space(), now);
+        return become(member, state, phase, message, List.of(), log, member.dbSize(), now);
     }
 
     /** Returns a member in a new state, with the progress of its operation. */
     static RolloutMemberView become(
             RolloutMemberView member, RolloutMemberState state, OperationView by, List<String> log, String now) {
-        return become(member, state, by.phase(), by.message(), by.gates(), log, by.space(), now);
+        return become(member, state, by.phase(), by.message(), by.gates(), log, by.dbSize(), now);
     }
 
     /** Invariant: a member that is skipped or waits for another turn keeps nothing from an earlier turn. */
@@ -369,7 +369,7 @@ public record Rollout(
             String message,
             List<GateView> gates,
             List<String> log,
-            @Nullable BackendSpace space,
+            @Nullable DbSizeChange space,
             String now) {
         boolean turn = state != RolloutMemberState.PENDING && state != RolloutMemberState.SKIPPED;
         boolean over = state != RolloutMemberState.PENDING && state != RolloutMemberState.RUNNING;

@@ -148,8 +148,8 @@ public final class RolloutPlanner {
                 node.asked(requestedBy),
                 time.now().truncatedTo(ChronoUnit.SECONDS).toString(),
                 null,
-                request.between(),
-                OperationRequest.settle(request.settleSeconds()).toMillis(),
+                request.hook(),
+                OperationRequest.settleTime(request.settleSeconds()).toMillis(),
                 request.failureBudget(),
                 olderThan(request).map(EtcdVersion::toString).orElse(null),
                 request.window(),
@@ -307,8 +307,8 @@ public final class RolloutPlanner {
         gates.add(everyMemberHealthy(cluster));
         // If another gate is closed anyway, there is no need to wait for agents.
         Duration patience = Gate.closedAmong(gates).isEmpty() ? AGENTS_APPEAR : Duration.ZERO;
-        gates.add(everyAgentPresent(cluster, plan.in(RolloutMemberState.PENDING), patience));
-        Optional.ofNullable(plan.between()).map(this::stepCanRun).ifPresent(gates::add);
+        gates.add(everyAgentPresent(cluster, plan.membersInState(RolloutMemberState.PENDING), patience));
+        Optional.ofNullable(plan.hook()).map(this::stepCanRun).ifPresent(gates::add);
         return gates;
     }
 

@@ -133,7 +133,7 @@ final class RolloutWorker {
             OperationEvents.audit(
                     next.view().requestedBy(),
                     "rollout " + next.id(),
-                    next.view().state().word() + ": " + next.view().message());
+                    next.view().state().wireName() + ": " + next.view().message());
         }
         news.run();
     }
@@ -218,7 +218,7 @@ final class RolloutWorker {
         /** Whether the member's host is rebooting or about to reboot. */
         private static boolean reboots(Rollout seen, RolloutMemberView member) {
             Phase phase = member.phase();
-            return OperationRequest.reboots(seen.view().between())
+            return OperationRequest.isRebootHook(seen.view().hook())
                     && phase != null
                     && OperationKind.RESTART.mayHaveStoppedEtcd(phase);
         }
@@ -268,7 +268,7 @@ final class RolloutWorker {
                         seen.view().kind() == RolloutKind.RESTART ? OperationKind.RESTART : OperationKind.DEFRAGMENT)
                 .withReason(seen.view().reason())
                 .withSettleSeconds(seen.view().settleMillis() / 1000.0)
-                .withBetween(seen.view().between());
+                .withHook(seen.view().hook());
         String requestedBy = "rollout " + seen.id() + " by " + seen.view().requestedBy();
         try {
             OperationView view = operations.submit(request, requestedBy, patience, Optional.empty());
@@ -331,8 +331,8 @@ final class RolloutWorker {
     }
 
     private void follow(Rollout seen, RolloutMemberView own, OperationView ours) throws CoordinationException {
-        if (ours.state() == OperationState.CANCELLED && cancelled) {
-            String when = seen.running() ? "interrupted" : seen.view().state().word();
+        if (ours.state() == OperationState.CANCELED && cancelled) {
+            String when = seen.running() ? "interrupted" : seen.view().state().wireName();
             report(seen, own, RolloutMemberState.PENDING, "had not been stopped yet when the rollout was " + when);
             return;
         }
@@ -340,7 +340,7 @@ final class RolloutWorker {
             case RUNNING -> RolloutMemberState.RUNNING;
             // An operation that never left the queue had nothing to do.
             case SUCCEEDED -> ours.phase() == Phase.QUEUE ? RolloutMemberState.SKIPPED : RolloutMemberState.SUCCEEDED;
-            case REFUSED, CANCELLED, FAILED -> RolloutMemberState.FAILED;
+            case REFUSED, CANCELED, FAILED -> RolloutMemberState.FAILED;
         };
         // etcd's log helps to explain a failure, but only if the operation touched etcd.
         boolean touched = ours.kind().mayHaveTouchedEtcd(ours.phase());
@@ -355,7 +355,7 @@ final class RolloutWorker {
     private void awaitPendingWork(Rollout seen, RolloutMemberView own, String obstacle) throws CoordinationException {
         Duration allowed = deps.verifyTimeout()
                 .plusMillis(seen.view().settleMillis())
-                .plus(seen.view().between() == null ? Duration.ZERO : deps.stepTimeout());
+                .plus(seen.view().hook() == null ? Duration.ZERO : deps.stepTimeout());
         Deadline deadline = finishBy.orElseGet(() -> time.after(allowed));
         finishBy = Optional.of(deadline);
         String words = "its agent was restarted meanwhile, and has something to finish first: " + obstacle;
@@ -380,7 +380,7 @@ final class RolloutWorker {
                 .filter(last -> seen.view().kind() == RolloutKind.RESTART
                         && last.kind() == OperationKind.RESTART
                         && last.stopped(before));
-        String step = seen.view().between();
+        String step = seen.view().hook();
         // Without a journal it is unknown whether the step ran. It is not repeated, because a host that loses its
         // journal at each boot would reboot forever.
         boolean stepMayHaveRun = step != null && (restart.isPresent() || !run().equals(before));
@@ -424,7 +424,7 @@ final class RolloutWorker {
     private Optional<String> obstacle() {
         Optional<OperationView> busy = operations.current();
         if (busy.isPresent()) {
-            return busy.map(at -> "operation " + at.id() + " (" + at.kind().word() + ") is running there");
+            return busy.map(at -> "operation " + at.id() + " (" + at.kind().wireName() + ") is running there");
         }
         return Optional.of(operations.pendingWork().words()).filter(words -> !words.isEmpty());
     }

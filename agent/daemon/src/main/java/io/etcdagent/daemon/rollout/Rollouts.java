@@ -268,7 +268,7 @@ public final class Rollouts implements AutoCloseable {
         try {
             Optional<Rollout> seen = store.currentKnown();
             // The cached rollout is good enough to see that there is nothing to do.
-            if (seen.filter(known -> !known.view().atRest()).isPresent()) {
+            if (seen.filter(known -> !known.view().isIdle()).isPresent()) {
                 seen = store.current();
             }
             lookAt(seen, local);
@@ -308,7 +308,7 @@ public final class Rollouts implements AutoCloseable {
                     time.timestamp()));
             return;
         }
-        Optional<MemberId> leader = seen.view().atRest() ? Optional.empty() : store.leader();
+        Optional<MemberId> leader = seen.view().isIdle() ? Optional.empty() : store.leader();
         tell("rollout " + seen.id() + " " + seen.standing() + ": " + seen.view().message());
         followers.tell(seen.view(leader));
         if (local.isPresent()) {

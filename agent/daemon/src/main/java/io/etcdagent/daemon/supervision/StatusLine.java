@@ -32,8 +32,8 @@ public final class StatusLine {
         if (operation.isPresent()) {
             // The latest check is left out: it is some seconds old, and etcd may have been stopped since.
             OperationView at = operation.get();
-            parts.add(at.kind().word() + " of " + at.memberName() + " " + at.memberId() + ": "
-                    + at.phase().word() + ": " + at.message());
+            parts.add(at.kind().wireName() + " of " + at.memberName() + " " + at.memberId() + ": "
+                    + at.phase().wireName() + ": " + at.message());
         } else {
             if (!leftover.isEmpty()) {
                 parts.add(leftover);

@@ -99,7 +99,7 @@ public final class SystemdBetweenSteps implements BetweenSteps {
 
     /** The executable for a step. All variants of the step that reboots the host use the same one. */
     private static String program(String name) {
-        return OperationRequest.reboots(name) ? OperationRequest.REBOOT : name;
+        return OperationRequest.isRebootHook(name) ? OperationRequest.REBOOT : name;
     }
 
     @Override
@@ -109,7 +109,7 @@ public final class SystemdBetweenSteps implements BetweenSteps {
 
     @Override
     public Optional<String> obstacle(String name) {
-        boolean reboots = OperationRequest.reboots(name);
+        boolean reboots = OperationRequest.isRebootHook(name);
         Optional<String> obstacle = files.obstacle(program(name));
         if (obstacle.isPresent()) {
             return obstacle.map(why -> reboots ? why + ALLOW_REBOOTS : why);
@@ -263,7 +263,7 @@ public final class SystemdBetweenSteps implements BetweenSteps {
         public Optional<Ended> ended() throws UnitException {
             ServiceProperties now = read();
             Phase phase = phase(now);
-            if (phase == Phase.IDLE && OperationRequest.reboots(name)) {
+            if (phase == Phase.IDLE && OperationRequest.isRebootHook(name)) {
                 return Optional.of(new Ended(true, "stopped, as all services are when the host goes down"));
             }
             return switch (phase) {

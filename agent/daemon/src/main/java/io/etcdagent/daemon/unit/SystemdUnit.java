@@ -115,7 +115,7 @@ public final class SystemdUnit implements EtcdUnit {
         requireLoaded(now.get("LoadState"));
         String word = now.get("ActiveState");
         ActiveState active = Stream.of(ActiveState.values())
-                .filter(known -> known.word().equals(word))
+                .filter(known -> known.wireName().equals(word))
                 .findFirst()
                 .orElse(ActiveState.UNKNOWN);
         boolean down = active == ActiveState.INACTIVE || active == ActiveState.FAILED;
@@ -192,7 +192,7 @@ public final class SystemdUnit implements EtcdUnit {
         UnitState state = state();
         if (!state.down()) {
             throw new UnitException(unit + " is not stopped but "
-                    + state.activeState().word() + " (" + state.subState() + ", main PID "
+                    + state.activeState().wireName() + " (" + state.subState() + ", main PID "
                     + state.mainPid() + "): " + said);
         }
     }

@@ -1,6 +1,6 @@
 package io.etcdagent.daemon.unit;
 
-import io.etcdagent.protocol.Word;
+import io.etcdagent.protocol.WireEnum;
 import java.time.Instant;
 import java.util.Optional;
 
@@ -27,7 +27,7 @@ public record UnitState(
         int restarts) {
 
     /** systemd's ActiveState. */
-    public enum ActiveState implements Word {
+    public enum ActiveState implements WireEnum {
         ACTIVE,
         RELOADING,
         INACTIVE,
@@ -40,7 +40,7 @@ public record UnitState(
 
     /** The state as {@code systemctl status} shows it, for instance {@code active (running)}. */
     public String words() {
-        return activeState.word() + " (" + subState + ")";
+        return activeState.wireName() + " (" + subState + ")";
     }
 
     public boolean active() {

@@ -17,7 +17,7 @@ final class FollowedRolloutTest {
     private final Response.Subscriber<RolloutView> follower = new Response.Subscriber<>() {
         @Override
         public void next(RolloutView rollout) {
-            told.add(rollout.id() + " " + rollout.state().word());
+            told.add(rollout.id() + " " + rollout.state().wireName());
         }
 
         @Override

@@ -4,7 +4,7 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.http.Curl;
-import io.etcdagent.protocol.json.MalformedMessage;
+import io.etcdagent.protocol.json.MalformedMessageException;
 import io.etcdagent.protocol.json.Messages;
 import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
@@ -154,10 +154,10 @@ public final class OpenApi {
 
     private static void read(String json, String message, String route) {
         try {
-            Messages.readStrictly(
+            Messages.readStrict(
                     json.getBytes(StandardCharsets.UTF_8),
                     Class.forName("io.etcdagent.protocol." + message).asSubclass(Record.class));
-        } catch (MalformedMessage | ClassNotFoundException e) {
+        } catch (MalformedMessageException | ClassNotFoundException e) {
             throw new AssertionError(route + " answered what is no " + message + ": " + json, e);
         }
     }

@@ -9,8 +9,8 @@ import io.etcdagent.daemon.http.RunningServer;
 import io.etcdagent.protocol.InspectLine;
 import io.etcdagent.protocol.InspectLine.EventKind;
 import io.etcdagent.protocol.InspectLine.EventView;
-import io.etcdagent.protocol.InspectLine.InspectEnd;
-import io.etcdagent.protocol.InspectLine.InspectHead;
+import io.etcdagent.protocol.InspectLine.InspectHeader;
+import io.etcdagent.protocol.InspectLine.InspectTrailer;
 import io.etcdagent.protocol.InspectLine.KeyView;
 import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.protocol.json.Messages;
@@ -48,11 +48,11 @@ class OpenApiExamplesTest {
     private static void writeData(Output output) throws OutputGone {
         KeyView key = new KeyView("Zm9v", 5, 7, 1, "694d71ddacfda227", 3L, "YmFy");
         for (InspectLine line : List.of(
-                InspectLine.of(new InspectHead("cdf818194e3a8c32", "7c37f7dc10558fae", 7, false)),
+                InspectLine.of(new InspectHeader("cdf818194e3a8c32", "7c37f7dc10558fae", 7, false)),
                 InspectLine.of(key),
                 InspectLine.of(new EventView(EventKind.PUT, key)),
-                InspectLine.of(new InspectEnd(1)))) {
-            byte[] bytes = (Messages.compact(line) + '\n').getBytes(StandardCharsets.UTF_8);
+                InspectLine.of(new InspectTrailer(1)))) {
+            byte[] bytes = (Messages.toJson(line) + '\n').getBytes(StandardCharsets.UTF_8);
             output.write(bytes, 0, bytes.length);
         }
     }

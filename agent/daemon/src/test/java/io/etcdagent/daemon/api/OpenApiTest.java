@@ -7,7 +7,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import io.etcdagent.daemon.api.OpenApi.Node;
 import io.etcdagent.daemon.http.ProblemType;
 import io.etcdagent.daemon.http.Router.Route;
-import io.etcdagent.protocol.Word;
+import io.etcdagent.protocol.WireEnum;
 import java.io.IOException;
 import java.lang.reflect.ParameterizedType;
 import java.lang.reflect.RecordComponent;
@@ -42,7 +42,7 @@ class OpenApiTest {
         Map<String, String> served = new TreeMap<>();
         List<Route> table = new ScriptedApi().routes();
         for (Route route : table) {
-            served.put(route.toString(), route.role().word() + " " + route.mediaType());
+            served.put(route.toString(), route.role().wireName() + " " + route.mediaType());
         }
 
         Map<String, String> described = new TreeMap<>();
@@ -109,7 +109,7 @@ class OpenApiTest {
     void everyWordOfAnEnumIsDescribed() {
         messages().filter(Class::isEnum).forEach(type -> {
             List<String> words = Stream.of(type.getEnumConstants())
-                    .map(constant -> ((Word) constant).word())
+                    .map(constant -> ((WireEnum) constant).wireName())
                     .toList();
             assertEquals(words, schemas().at(type.getSimpleName()).at("enum").texts(), type.getSimpleName());
         });

@@ -21,7 +21,7 @@ import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.OperationView;
 import io.etcdagent.protocol.Problem;
 import io.etcdagent.protocol.Verdict;
-import io.etcdagent.protocol.json.MalformedMessage;
+import io.etcdagent.protocol.json.MalformedMessageException;
 import io.etcdagent.protocol.json.Messages;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
@@ -240,7 +240,7 @@ class RoutesByCurlTest {
         return all;
     }
 
-    private static Problem problem(Curl.Answer answer, ProblemType type) throws MalformedMessage {
+    private static Problem problem(Curl.Answer answer, ProblemType type) throws MalformedMessageException {
         assertEquals("application/problem+json", answer.header("content-type"), answer.body());
         Problem problem = read(answer, Problem.class);
         assertEquals(type.uri(), problem.type(), problem.detail());
@@ -249,7 +249,7 @@ class RoutesByCurlTest {
         return problem;
     }
 
-    private static <T extends Record> T read(Curl.Answer answer, Class<T> type) throws MalformedMessage {
+    private static <T extends Record> T read(Curl.Answer answer, Class<T> type) throws MalformedMessageException {
         return Messages.read(answer.body().getBytes(StandardCharsets.UTF_8), type);
     }
 }

@@ -8,7 +8,7 @@ import io.etcdagent.protocol.AlarmsView.AlarmView;
 import io.etcdagent.protocol.BackupsView;
 import io.etcdagent.protocol.BackupsView.BackupTask;
 import io.etcdagent.protocol.BackupsView.BackupView;
-import io.etcdagent.protocol.BackupsView.NewestBackup;
+import io.etcdagent.protocol.BackupsView.LatestBackup;
 import io.etcdagent.protocol.DiagnosisReport;
 import io.etcdagent.protocol.DiagnosisReport.FindingView;
 import io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice;
@@ -52,7 +52,7 @@ public final class Samples {
     static final BackupsView BACKUPS = new BackupsView(
             "/var/lib/etcd-agent/backups",
             21_600L,
-            new NewestBackup("7c37f7dc10558fae", "etcd-1", "host1", "etcd-20261123T030000Z-r41.db", 60),
+            new LatestBackup("7c37f7dc10558fae", "etcd-1", "host1", "etcd-20261123T030000Z-r41.db", 60),
             List.of(new BackupView("etcd-20261123T030000Z-r41.db", TIME, 41, 20_512, false)),
             new BackupTask(TIME, OperationState.RUNNING, "making a backup"),
             null);
@@ -72,7 +72,7 @@ public final class Samples {
                     List.of("The directory is empty."),
                     List.of("etcd-agentctl recover --dry-run"),
                     "Do not restart it.",
-                    RecoveryAdvice.MENDS)),
+                    RecoveryAdvice.RECOMMENDED)),
             List.of(new RuledOutView("rolled-back", "tocommit", "There is no data.")),
             List.of("panic"),
             List.of(),

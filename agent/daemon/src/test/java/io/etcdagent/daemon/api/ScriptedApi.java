@@ -186,7 +186,7 @@ public final class ScriptedApi
 
     @Override
     public OperationView cancel(String id, Caller caller) throws ApiException {
-        return known(id, OperationState.CANCELLED);
+        return known(id, OperationState.CANCELED);
     }
 
     private static OperationView known(String id, OperationState state) throws ApiException {

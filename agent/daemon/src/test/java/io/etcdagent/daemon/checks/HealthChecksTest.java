@@ -172,7 +172,7 @@ class HealthChecksTest {
         CheckView view = each.node().view(each.check());
 
         assertEquals(each.state(), view.state(), view::toString);
-        String words = view.found() + " " + view.remedy();
+        String words = view.message() + " " + view.remedy();
         assertTrue(words.contains(each.text()), words);
         boolean warned = view.state() == WARNING || view.state() == CRITICAL;
         assertEquals(warned, view.remedy() != null, "a remedy exactly where something is to be done: " + view);
@@ -197,7 +197,7 @@ class HealthChecksTest {
         for (CheckView view : views) {
             assertEquals(OK, view.state(), view::toString);
             assertNull(view.remedy());
-            assertFalse(view.reason().isBlank());
+            assertFalse(view.rationale().isBlank());
         }
         assertEquals(List.of(), HealthChecks.imminentFailures(views));
     }
@@ -218,11 +218,11 @@ class HealthChecksTest {
     void whatWasMeasuredLongAgoOrNeverIsNotKnown(Check check) {
         CheckView old = node().measured(Duration.ofMinutes(4)).view(check);
         assertEquals(UNKNOWN, old.state(), old::toString);
-        assertTrue(old.found().contains("the next one hangs"), old::found);
+        assertTrue(old.message().contains("the next one hangs"), old::message);
 
         CheckView never = node().neverMeasured().view(check);
         assertEquals(UNKNOWN, never.state(), never::toString);
-        assertTrue(never.found().contains("just started"), never::found);
+        assertTrue(never.message().contains("just started"), never::message);
     }
 
     @Test

@@ -16,8 +16,8 @@ import io.etcdagent.daemon.unit.ManualCommands;
 import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.daemon.unit.UnitState;
 import io.etcdagent.daemon.unit.UnitState.ActiveState;
-import io.etcdagent.protocol.HealthReport.ForeignChange;
-import io.etcdagent.protocol.HealthReport.ForeignChangeKind;
+import io.etcdagent.protocol.HealthReport.ExternalChange;
+import io.etcdagent.protocol.HealthReport.ExternalChangeKind;
 import io.etcdagent.protocol.Verdict;
 import io.etcdagent.testkit.Await;
 import io.etcdagent.testkit.EtcdProcess;
@@ -75,7 +75,7 @@ class HealthMonitorTest {
                         return monitor.report(OtherReasons.NONE).node().verdict();
                     },
                     Verdict.HEALTHY::equals);
-            assertNull(monitor.report(OtherReasons.NONE).node().foreign());
+            assertNull(monitor.report(OtherReasons.NONE).node().externalChange());
 
             member.stop();
             assertEquals(
@@ -87,9 +87,9 @@ class HealthMonitorTest {
             assertEquals(
                     Verdict.UNAVAILABLE,
                     monitor.report(OtherReasons.NONE).cluster().verdict());
-            ForeignChange told = Objects.requireNonNull(
-                    monitor.report(OtherReasons.NONE).node().foreign());
-            assertEquals(ForeignChangeKind.STOPPED, told.change());
+            ExternalChange told = Objects.requireNonNull(
+                    monitor.report(OtherReasons.NONE).node().externalChange());
+            assertEquals(ExternalChangeKind.STOPPED, told.kind());
         } finally {
             if (!member.running()) {
                 member.start();

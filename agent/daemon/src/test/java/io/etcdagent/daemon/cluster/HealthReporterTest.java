@@ -16,8 +16,8 @@ import io.etcdagent.daemon.unit.ManualCommands;
 import io.etcdagent.daemon.unit.UnitState;
 import io.etcdagent.daemon.unit.UnitState.ActiveState;
 import io.etcdagent.protocol.HealthReport;
-import io.etcdagent.protocol.HealthReport.ForeignChange;
-import io.etcdagent.protocol.HealthReport.ForeignChangeKind;
+import io.etcdagent.protocol.HealthReport.ExternalChange;
+import io.etcdagent.protocol.HealthReport.ExternalChangeKind;
 import io.etcdagent.protocol.HealthReport.MemberHealth;
 import io.etcdagent.protocol.HealthReport.MemberVerdict;
 import io.etcdagent.protocol.Verdict;
@@ -253,13 +253,13 @@ class HealthReporterTest {
 
     @Test
     void aForeignChangeIsToldAndIsNoReasonWhenEtcdIsWell() {
-        ForeignChange change = new ForeignChange(ForeignChangeKind.RESTARTED, "now", "by hand");
+        ExternalChange change = new ExternalChange(ExternalChangeKind.RESTARTED, "now", "by hand");
         HealthObservation well = three().seen();
         HealthReport report = reporter.report(
                 new HealthObservation(well.cluster(), well.unit(), well.unitFailure(), well.at(), Optional.of(change)),
                 FRESH,
                 OtherReasons.NONE);
-        assertEquals(change, report.node().foreign());
+        assertEquals(change, report.node().externalChange());
         assertEquals(HEALTHY, report.node().verdict());
         assertEquals(HEALTHY, report.cluster().verdict());
     }

@@ -10,8 +10,8 @@ import io.etcdagent.daemon.time.Time;
 import io.etcdagent.daemon.unit.ManualCommands;
 import io.etcdagent.daemon.unit.UnitState;
 import io.etcdagent.daemon.unit.UnitState.ActiveState;
-import io.etcdagent.protocol.HealthReport.ForeignChange;
-import io.etcdagent.protocol.HealthReport.ForeignChangeKind;
+import io.etcdagent.protocol.HealthReport.ExternalChange;
+import io.etcdagent.protocol.HealthReport.ExternalChangeKind;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.Phase;
@@ -50,12 +50,12 @@ class UnitHistoryTest {
         UnitHistory runs = open();
         runs.see(active("A"));
         runs.see(active("B"));
-        ForeignChange told = runs.foreign().orElseThrow();
+        ExternalChange told = runs.foreign().orElseThrow();
         now = NOON.plusSeconds(60);
         runs.see(active("B"));
 
-        assertEquals(ForeignChangeKind.RESTARTED, told.change());
-        assertEquals("2026-11-23T12:00:00Z", told.at());
+        assertEquals(ExternalChangeKind.RESTARTED, told.kind());
+        assertEquals("2026-11-23T12:00:00Z", told.detectedAt());
         assertEquals(
                 "etcd.service of the local member on host1 was restarted, but not by this agent: by hand, by a"
                         + " package, or because etcd exited; see: etcd-agentctl status; journalctl -u etcd.service -n"
@@ -70,12 +70,12 @@ class UnitHistoryTest {
 
         UnitHistory next = open();
         next.see(active("B"));
-        assertEquals(ForeignChangeKind.RESTARTED, kind(next));
+        assertEquals(ExternalChangeKind.RESTARTED, kind(next));
 
         boot = "boot 2";
         UnitHistory rebooted = open();
         rebooted.see(active("C"));
-        assertEquals(ForeignChangeKind.REBOOTED, kind(rebooted));
+        assertEquals(ExternalChangeKind.REBOOTED, kind(rebooted));
     }
 
     @Test
@@ -84,13 +84,13 @@ class UnitHistoryTest {
 
         UnitHistory next = open();
         next.aboutToStart(down(Optional.of("A")));
-        ForeignChange ended = next.foreign().orElseThrow();
+        ExternalChange ended = next.foreign().orElseThrow();
         next.see(active("B"));
 
-        assertEquals(ForeignChangeKind.STOPPED, ended.change());
+        assertEquals(ExternalChangeKind.STOPPED, ended.kind());
         assertEquals(Optional.of(ended), next.foreign());
         next.see(active("C"));
-        assertEquals(ForeignChangeKind.RESTARTED, kind(next), "only the first run is its own");
+        assertEquals(ExternalChangeKind.RESTARTED, kind(next), "only the first run is its own");
     }
 
     @Test
@@ -109,7 +109,7 @@ class UnitHistoryTest {
         before.see(active("B"));
 
         UnitHistory runs = open();
-        assertEquals(ForeignChangeKind.RESTARTED, kind(runs), "before its first look too");
+        assertEquals(ExternalChangeKind.RESTARTED, kind(runs), "before its first look too");
         now = NOON.plus(Duration.ofHours(24)).minusSeconds(1);
         runs.see(active("B"));
         assertTrue(runs.foreign().isPresent());
@@ -128,7 +128,7 @@ class UnitHistoryTest {
         assertEquals(Optional.empty(), runs.foreign());
 
         runs.see(active("B"));
-        assertEquals(ForeignChangeKind.RESTARTED, kind(runs));
+        assertEquals(ExternalChangeKind.RESTARTED, kind(runs));
     }
 
     @Test
@@ -136,12 +136,12 @@ class UnitHistoryTest {
         UnitHistory runs = open();
         runs.see(active("A"));
         runs.see(down(Optional.empty()));
-        assertEquals(ForeignChangeKind.STOPPED, kind(runs));
+        assertEquals(ExternalChangeKind.STOPPED, kind(runs));
 
         work = Optional.of(new OwnOperation(
-                "op-1", OperationKind.RESTART, OperationState.SUCCEEDED, Phase.CLEAR, Optional.of("A")));
+                "op-1", OperationKind.RESTART, OperationState.SUCCEEDED, Phase.CLEANUP, Optional.of("A")));
         runs.see(active("B"));
-        assertEquals(ForeignChangeKind.STOPPED, kind(runs), "the run after the one that we were to stop is ours");
+        assertEquals(ExternalChangeKind.STOPPED, kind(runs), "the run after the one that we were to stop is ours");
     }
 
     @Test
@@ -182,8 +182,8 @@ class UnitHistoryTest {
         return directory.resolve("runs.json");
     }
 
-    private static ForeignChangeKind kind(UnitHistory runs) {
-        return runs.foreign().orElseThrow().change();
+    private static ExternalChangeKind kind(UnitHistory runs) {
+        return runs.foreign().orElseThrow().kind();
     }
 
     private static UnitState active(String invocation) {

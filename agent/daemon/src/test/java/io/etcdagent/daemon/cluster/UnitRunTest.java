@@ -1,8 +1,8 @@
 package io.etcdagent.daemon.cluster;
 
-import static io.etcdagent.protocol.HealthReport.ForeignChangeKind.REBOOTED;
-import static io.etcdagent.protocol.HealthReport.ForeignChangeKind.RESTARTED;
-import static io.etcdagent.protocol.HealthReport.ForeignChangeKind.STOPPED;
+import static io.etcdagent.protocol.HealthReport.ExternalChangeKind.REBOOTED;
+import static io.etcdagent.protocol.HealthReport.ExternalChangeKind.RESTARTED;
+import static io.etcdagent.protocol.HealthReport.ExternalChangeKind.STOPPED;
 import static io.etcdagent.protocol.OperationState.FAILED;
 import static io.etcdagent.protocol.OperationState.REFUSED;
 import static io.etcdagent.protocol.OperationState.RUNNING;
@@ -11,7 +11,7 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 
 import io.etcdagent.daemon.cluster.UnitHistory.OwnOperation;
 import io.etcdagent.daemon.cluster.UnitHistory.Run;
-import io.etcdagent.protocol.HealthReport.ForeignChangeKind;
+import io.etcdagent.protocol.HealthReport.ExternalChangeKind;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.Phase;
@@ -35,7 +35,7 @@ class UnitRunTest {
             Run before,
             Run now,
             Optional<OwnOperation> work,
-            @Nullable ForeignChangeKind foreign) {
+            @Nullable ExternalChangeKind foreign) {
         @Override
         public String toString() {
             return situation;
@@ -44,13 +44,13 @@ class UnitRunTest {
 
     static Stream<Case> cases() {
         OwnOperation atStop = restart(RUNNING, Phase.STOP);
-        OwnOperation restarted = restart(SUCCEEDED, Phase.CLEAR);
-        OwnOperation stopped = work(OperationKind.STOP, RUNNING, Phase.BETWEEN, "A");
-        OwnOperation givenUp = work(OperationKind.STOP, FAILED, Phase.CLEAR, "A");
+        OwnOperation restarted = restart(SUCCEEDED, Phase.CLEANUP);
+        OwnOperation stopped = work(OperationKind.STOP, RUNNING, Phase.HOOK, "A");
+        OwnOperation givenUp = work(OperationKind.STOP, FAILED, Phase.CLEANUP, "A");
         OwnOperation starts = work(OperationKind.START, RUNNING, Phase.START, null);
         OwnOperation defragments = work(OperationKind.DEFRAGMENT, RUNNING, Phase.DEFRAGMENT, null);
         OwnOperation waits = work(OperationKind.DEFRAGMENT, RUNNING, Phase.VERIFY, null);
-        OwnOperation defragmented = work(OperationKind.DEFRAGMENT, SUCCEEDED, Phase.CLEAR, "A");
+        OwnOperation defragmented = work(OperationKind.DEFRAGMENT, SUCCEEDED, Phase.CLEANUP, "A");
         return Stream.of(
                 alone("nothing happened", A_RUNS, A_RUNS, null),
                 alone("it is still down", A_OVER, A_OVER, null),
@@ -77,7 +77,7 @@ class UnitRunTest {
                 beside("booted while we were at work", atStop, A_RUNS, run("boot 2", "B", true), REBOOTED),
                 beside(
                         "booted by the step of our restart",
-                        restart(RUNNING, Phase.BETWEEN),
+                        restart(RUNNING, Phase.HOOK),
                         A_RUNS,
                         run("boot 2", "B", true),
                         null),
@@ -87,7 +87,12 @@ class UnitRunTest {
                 beside("the third attempt to start it", atStop, B_OVER, run("boot", "C", true), null),
                 beside("an attempt to start it that failed", atStop, B_RUNS, B_OVER, null),
                 beside("our start after our stop", starts, A_OVER, B_RUNS, null),
-                beside("stopped by hand while our restart waits", restart(RUNNING, Phase.ARM), A_RUNS, A_OVER, STOPPED),
+                beside(
+                        "stopped by hand while our restart waits",
+                        restart(RUNNING, Phase.ARM_TIMER),
+                        A_RUNS,
+                        A_OVER,
+                        STOPPED),
                 beside(
                         "restarted by hand after ours was refused",
                         restart(REFUSED, Phase.STOP),
@@ -116,12 +121,12 @@ class UnitRunTest {
         assertEquals(Optional.of(REBOOTED), A_OVER.foreignChange(run("boot 2", "B", true), true, Optional.empty()));
     }
 
-    private static Case alone(String situation, Run before, Run now, @Nullable ForeignChangeKind foreign) {
+    private static Case alone(String situation, Run before, Run now, @Nullable ExternalChangeKind foreign) {
         return new Case(situation, before, now, Optional.empty(), foreign);
     }
 
     private static Case beside(
-            String situation, OwnOperation work, Run before, Run now, @Nullable ForeignChangeKind foreign) {
+            String situation, OwnOperation work, Run before, Run now, @Nullable ExternalChangeKind foreign) {
         return new Case(situation, before, now, Optional.of(work), foreign);
     }
 

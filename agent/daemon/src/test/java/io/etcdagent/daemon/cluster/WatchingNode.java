@@ -11,7 +11,7 @@ import io.etcdagent.daemon.testing.TestConnections;
 import io.etcdagent.daemon.testing.TestTime;
 import io.etcdagent.daemon.testing.TestUnit;
 import io.etcdagent.daemon.unit.UnitState;
-import io.etcdagent.protocol.json.MalformedMessage;
+import io.etcdagent.protocol.json.MalformedMessageException;
 import io.etcdagent.protocol.json.Messages;
 import io.etcdagent.testkit.EtcdProcess;
 import java.io.IOException;
@@ -114,13 +114,13 @@ final class WatchingNode implements AutoCloseable {
     }
 
     /** How far its own member has certainly got. */
-    Mark own() throws IOException, MalformedMessage {
+    Mark own() throws IOException, MalformedMessageException {
         Remembered now = remembered();
         return id().hex().equals(now.memberId()) ? now.own() : Mark.NONE;
     }
 
     /** What it wrote down at its last check. */
-    Remembered remembered() throws IOException, MalformedMessage {
+    Remembered remembered() throws IOException, MalformedMessageException {
         return Messages.read(Files.readAllBytes(file), Remembered.class);
     }
 

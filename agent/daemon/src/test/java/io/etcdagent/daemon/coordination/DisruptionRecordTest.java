@@ -186,6 +186,6 @@ final class DisruptionRecordTest {
     }
 
     private static Disruption disruption(String operation) {
-        return Samples.disruption(operation, OperationKind.RESTART, Phase.MARK, "now");
+        return Samples.disruption(operation, OperationKind.RESTART, Phase.RECORD, "now");
     }
 }

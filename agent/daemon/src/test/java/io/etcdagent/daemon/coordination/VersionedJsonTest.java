@@ -16,7 +16,7 @@ class VersionedJsonTest {
 
     @Test
     void whatWasWrittenIsReadButForFieldsThatANewerAgentAdded() throws CoordinationException {
-        Disruption written = Samples.disruption("op-1", OperationKind.RESTART, Phase.HAND_OVER, "now");
+        Disruption written = Samples.disruption("op-1", OperationKind.RESTART, Phase.MOVE_LEADER, "now");
         String more = VersionedJson.write(written).replaceFirst("\\{", "{\"colour\":[\"red\",{}],");
 
         assertEquals(written, VersionedJson.read(more, Disruption.class, "/x"));

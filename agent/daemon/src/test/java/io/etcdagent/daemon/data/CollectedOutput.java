@@ -2,7 +2,7 @@ package io.etcdagent.daemon.data;
 
 import io.etcdagent.protocol.InspectLine;
 import io.etcdagent.protocol.InspectLine.KeyView;
-import io.etcdagent.protocol.json.MalformedMessage;
+import io.etcdagent.protocol.json.MalformedMessageException;
 import io.etcdagent.protocol.json.Messages;
 import java.io.ByteArrayOutputStream;
 import java.nio.charset.StandardCharsets;
@@ -59,7 +59,7 @@ final class CollectedOutput implements Output {
             if (!line.isEmpty()) {
                 try {
                     lines.add(Messages.read(line.getBytes(StandardCharsets.UTF_8), InspectLine.class));
-                } catch (MalformedMessage e) {
+                } catch (MalformedMessageException e) {
                     throw new AssertionError(line.substring(0, Math.min(200, line.length())), e);
                 }
             }
@@ -77,7 +77,9 @@ final class CollectedOutput implements Output {
             }
         }
         InspectLine last = lines.get(lines.size() - 1);
-        if (lines.get(0).head() == null || last.end() == null || last.end().count() != keys.size()) {
+        if (lines.get(0).header() == null
+                || last.trailer() == null
+                || last.trailer().count() != keys.size()) {
             throw new AssertionError("the answer is not whole: it ends with " + last);
         }
         return keys;

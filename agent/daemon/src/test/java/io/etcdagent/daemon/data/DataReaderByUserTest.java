@@ -115,7 +115,7 @@ class DataReaderByUserTest {
             assertEquals("read", role.permissions().get(0).access());
             assertEquals(
                     Base64.getEncoder().encodeToString("/app/".getBytes(UTF_8)),
-                    role.permissions().get(0).from());
+                    role.permissions().get(0).key());
         });
     }
 }

@@ -21,7 +21,7 @@ import io.etcdagent.daemon.etcd.LeaseId;
 import io.etcdagent.daemon.testing.TestConnections;
 import io.etcdagent.protocol.InspectLine;
 import io.etcdagent.protocol.InspectLine.EventKind;
-import io.etcdagent.protocol.InspectLine.InspectHead;
+import io.etcdagent.protocol.InspectLine.InspectHeader;
 import io.etcdagent.protocol.InspectLine.KeyView;
 import io.etcdagent.protocol.InspectLine.LeaseView;
 import io.etcdagent.protocol.InspectLine.TableView;
@@ -217,7 +217,7 @@ class DataReaderTest {
         });
         reader(pagesOf(20)).keys(under("/one/"), output);
         List<KeyView> keys = output.keys();
-        long revision = Objects.requireNonNull(output.lines().get(0).head()).revision();
+        long revision = Objects.requireNonNull(output.lines().get(0).header()).revision();
         assertEquals(500, keys.size());
         assertTrue(keys.stream().allMatch(key -> key.modRevision() <= revision), keys::toString);
     }
@@ -235,8 +235,8 @@ class DataReaderTest {
                 assertThrows(EtcdException.class, () -> reader(pagesOf(20)).keys(under("/compacted/"), output));
         assertEquals(EtcdException.Kind.COMPACTED, failure.kind());
         List<InspectLine> lines = output.lines();
-        assertNotNull(lines.get(0).head());
-        assertTrue(lines.stream().allMatch(line -> line.end() == null), "an end was written");
+        assertNotNull(lines.get(0).header());
+        assertTrue(lines.stream().allMatch(line -> line.trailer() == null), "an end was written");
     }
 
     @Test
@@ -315,7 +315,7 @@ class DataReaderTest {
     private static LeaseView lease(long id, boolean stale) throws Exception {
         CollectedOutput output = new CollectedOutput();
         reader(Sizes.USUAL).leases(stale, output);
-        InspectHead head = Objects.requireNonNull(output.lines().get(0).head());
+        InspectHeader head = Objects.requireNonNull(output.lines().get(0).header());
         assertEquals(stale, head.stale());
         for (InspectLine line : output.lines()) {
             if (line.lease() != null && line.lease().id().equals(new LeaseId(id).hex())) {

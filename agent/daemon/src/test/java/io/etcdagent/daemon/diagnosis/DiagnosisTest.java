@@ -65,7 +65,7 @@ final class DiagnosisTest {
     void nothingIsWrongWhereAllIsWell() {
         DiagnosisReport diagnosis = assertFound("", cluster().logged("all is well"));
 
-        assertTrue(diagnosis.well());
+        assertTrue(diagnosis.healthy());
         assertEquals(List.of(), diagnosis.ruledOut());
         assertEquals("m1", diagnosis.memberName());
         assertEquals("8000000000000001", diagnosis.memberId());
@@ -86,7 +86,7 @@ final class DiagnosisTest {
         FindingView cause = cause(assertFound(
                 "lost-writes", cluster().cluster(sample -> sample.rolledBack(1).lostWrites("Writes were lost."))));
 
-        assertTrue(cause.next().get(0).contains(RollbackDetector.ACCEPT), cause::toString);
+        assertTrue(cause.nextSteps().get(0).contains(RollbackDetector.ACCEPT), cause::toString);
     }
 
     @Test
@@ -96,7 +96,7 @@ final class DiagnosisTest {
 
         assertEquals(ROLLED_BACK, cause.evidence());
         assertTrue(cause.diagnosis().contains("m1 (8000000000000001)"), cause.diagnosis());
-        assertTrue(cause.next().toString().contains("etcd-agentctl recover"), cause::toString);
+        assertTrue(cause.nextSteps().toString().contains("etcd-agentctl recover"), cause::toString);
         assertTrue(cause.avoid().contains("--force-new-cluster"), cause.avoid());
     }
 
@@ -125,7 +125,7 @@ final class DiagnosisTest {
                         "main.main()",
                         "\tgo.etcd.io/etcd/main.go:28 +0x17");
 
-        assertEquals(List.of(panic), assertFound("ended-with-an-error", unknown).lastLines());
+        assertEquals(List.of(panic), assertFound("ended-with-an-error", unknown).logTail());
         assertFound("port-in-use", ended(3, 1).logged("listen tcp 10.0.0.1:2380: bind: address already in use", panic));
     }
 
@@ -133,7 +133,7 @@ final class DiagnosisTest {
     void aMemberThatRunsWellIsNotDiagnosedByWhatItLoggedBefore() {
         DiagnosisReport diagnosis = assertFound("", cluster().logged(ROLLED_BACK, SLOW, BOOTSTRAPPED, TIMED_OUT));
 
-        assertTrue(diagnosis.well());
+        assertTrue(diagnosis.healthy());
         assertRuledOut("wiped rolled-back no-quorum slow-disk", "is healthy now", diagnosis);
     }
 
@@ -150,7 +150,7 @@ final class DiagnosisTest {
         DiagnosisReport contradicted =
                 assertFound("ended-with-an-error", ended(3, 2).logged(WIPED));
         assertRuledOut("wiped", "snapshot at index 100", contradicted);
-        assertFalse(contradicted.well());
+        assertFalse(contradicted.healthy());
     }
 
     @ParameterizedTest
@@ -158,7 +158,7 @@ final class DiagnosisTest {
     void anEmptyDirectoryOfAKnownMemberIsProofWithoutALine(State state) {
         FindingView cause = assertMends("wiped", ended(3, 1).disk(bare(state)));
 
-        assertTrue(cause.next().get(0).contains("findmnt --target /var/lib/etcd"));
+        assertTrue(cause.nextSteps().get(0).contains("findmnt --target /var/lib/etcd"));
     }
 
     @ParameterizedTest
@@ -181,7 +181,7 @@ final class DiagnosisTest {
                         Diagnosis.of(situation.disk(bare(state)).evidence());
 
                 assertEquals("wiped", cause(diagnosis).id(), diagnosis::toString);
-                assertEquals(RecoveryAdvice.MENDS, cause(diagnosis).recovery());
+                assertEquals(RecoveryAdvice.RECOMMENDED, cause(diagnosis).recovery());
                 assertFalse(steps(diagnosis).matches("(?s).*ctl start.*"), diagnosis::toString);
                 assertEquals(!quorum, steps(diagnosis).contains("etcd-agentctl rebuild"), diagnosis::toString);
             }
@@ -211,7 +211,7 @@ final class DiagnosisTest {
 
     private static String steps(DiagnosisReport diagnosis) {
         return diagnosis.findings().stream()
-                .flatMap(finding -> finding.next().stream())
+                .flatMap(finding -> finding.nextSteps().stream())
                 .collect(Collectors.joining("\n"));
     }
 
@@ -252,7 +252,7 @@ final class DiagnosisTest {
         String[] lines = log.split("\n", -1);
 
         FindingView cause = assertFound(
-                "settings-refused", RecoveryAdvice.DOES_NOT_HELP, ended(3, 1).logged(lines));
+                "settings-refused", RecoveryAdvice.NOT_RECOMMENDED, ended(3, 1).logged(lines));
 
         assertEquals(lines[lines.length - 1], cause.evidence());
     }
@@ -261,7 +261,7 @@ final class DiagnosisTest {
     void aCrashWhileLoadingPointsToTheDataAndAnExitAtAnUnknownStageToNothing() {
         assertFound(
                 "crashed-loading-data",
-                RecoveryAdvice.HUMAN,
+                RecoveryAdvice.OPERATOR_DECISION,
                 ended(3, 2).logged(BEGINS, OPENS_DATA, "panic: new words"));
         assertFound("ended-with-an-error", ended(3, 2).logged(BEGINS, OPENS_DATA, RUNS, "panic: new words"));
         assertFound("ended-with-an-error", ended(3, 1).logged("{\"level\":\"fatal\",\"msg\":\"new words\"}"));
@@ -298,7 +298,7 @@ final class DiagnosisTest {
                 "v2-leftovers",
                 ended(3, 2).logged(BEGINS, OPENS_DATA, RUNS, "panic: detected disallowed v2 WAL for stage"));
 
-        assertEquals(RecoveryAdvice.DOES_NOT_HELP, cause(diagnosis).recovery());
+        assertEquals(RecoveryAdvice.NOT_RECOMMENDED, cause(diagnosis).recovery());
         assertInOrder(steps(diagnosis), "etcd-agentctl rollout abort", "etcd-agentctl start");
         assertFalse(steps(diagnosis).matches("(?s).*(etcdutl|recover).*"));
     }
@@ -383,7 +383,7 @@ final class DiagnosisTest {
 
     private static String stepsForLostDisk(Consumer<SampleCluster> secondProblem) {
         TestEvidence situation = down(STOPPED).disk(bare(State.EMPTY)).cluster(secondProblem);
-        return String.join("\n", cause(Diagnosis.of(situation.evidence())).next());
+        return String.join("\n", cause(Diagnosis.of(situation.evidence())).nextSteps());
     }
 
     private static void assertInOrder(String text, String... parts) {
@@ -401,14 +401,17 @@ final class DiagnosisTest {
 
         String mismatch = "2026-11-27 00:57:49.172878 E | rafthttp: streaming request ignored (ID mismatch got"
                 + " e60c2dacf6237ebd want 49518cbdcf640e60)";
-        assertFound("member-id-mismatch", RecoveryAdvice.HUMAN, ended(3, 2).logged(mismatch, ROLLED_BACK));
+        assertFound(
+                "member-id-mismatch",
+                RecoveryAdvice.OPERATOR_DECISION,
+                ended(3, 2).logged(mismatch, ROLLED_BACK));
     }
 
     @Test
     void whatIsNotKnownKeepsRecoveryFromActingByItself() {
         TestEvidence unseen = ended(3, 2).diskUnknown().logged(ROLLED_BACK);
 
-        FindingView cause = assertFound("rolled-back", RecoveryAdvice.HUMAN, unseen);
+        FindingView cause = assertFound("rolled-back", RecoveryAdvice.OPERATOR_DECISION, unseen);
 
         assertTrue(cause.reasons().toString().contains("Not known: "), cause::toString);
     }
@@ -425,7 +428,7 @@ final class DiagnosisTest {
                 "removed", "is on the member list", assertFound("", ended(3, 0).logged(REMOVED)));
         assertFound(
                 "removed",
-                RecoveryAdvice.HUMAN,
+                RecoveryAdvice.OPERATOR_DECISION,
                 ended(3, 0)
                         .cluster(seen -> seen.removed(1).listAge(Duration.ofMinutes(5)))
                         .logged(REMOVED));
@@ -453,7 +456,8 @@ final class DiagnosisTest {
                 "rolled-back no-quorum",
                 ended(3, 2).cluster(seen -> seen.silent(2).readFails(3)).logged(ROLLED_BACK));
 
-        assertInOrder(cause(diagnosis).next().toString(), "etcd-agentctl rebuild --dry-run", "etcd-agentctl recover");
+        assertInOrder(
+                cause(diagnosis).nextSteps().toString(), "etcd-agentctl rebuild --dry-run", "etcd-agentctl recover");
     }
 
     @Test
@@ -461,7 +465,7 @@ final class DiagnosisTest {
         FindingView cause =
                 cause(assertFound("rolled-back no-quorum", ended(1, 2).logged(ROLLED_BACK)));
 
-        assertTrue(cause.next().toString().contains("etcd-agentctl rebuild --backup"), cause::toString);
+        assertTrue(cause.nextSteps().toString().contains("etcd-agentctl rebuild --backup"), cause::toString);
     }
 
     @Test
@@ -472,14 +476,14 @@ final class DiagnosisTest {
 
         assertTrue(
                 cause(diagnosis).reasons().toString().contains("m2 (8000000000000002) is down"), diagnosis::toString);
-        assertFalse(diagnosis.well());
+        assertFalse(diagnosis.healthy());
     }
 
     @Test
     void howTheUnitCameToBeDownIsTold() {
         assertFound(
                 "stopped-on-purpose",
-                RecoveryAdvice.DOES_NOT_HELP,
+                RecoveryAdvice.NOT_RECOMMENDED,
                 down(STOPPED).keptDown());
         assertFound("stopped", down(STOPPED));
         assertFound("killed", down(failed("signal", 9)));
@@ -544,7 +548,7 @@ final class DiagnosisTest {
     void aFullDiskIsNoMatterForRecovery() {
         assertFound(
                 "disk-full",
-                RecoveryAdvice.DOES_NOT_HELP,
+                RecoveryAdvice.NOT_RECOMMENDED,
                 ended(3, 1)
                         .disk(disk(State.HOLDS_FILES, 3, OptionalLong.of(100), 1_000_000))
                         .logged("etcdserver: write /var/lib/etcd/member/snap/db: no space left on device"));
@@ -558,10 +562,10 @@ final class DiagnosisTest {
 
         DiagnosisReport diagnosis = assertFound("", ended(3, 1).logged(lines));
 
-        assertFalse(diagnosis.well());
-        assertEquals(20, diagnosis.lastLines().size());
-        assertTrue(diagnosis.lastLines().get(19).endsWith("line 30"));
-        assertTrue(diagnosis.standing().contains("etcd.service is activating (auto-restart)"), diagnosis.standing());
+        assertFalse(diagnosis.healthy());
+        assertEquals(20, diagnosis.logTail().size());
+        assertTrue(diagnosis.logTail().get(19).endsWith("line 30"));
+        assertTrue(diagnosis.summary().contains("etcd.service is activating (auto-restart)"), diagnosis.summary());
     }
 
     @Test
@@ -578,7 +582,7 @@ final class DiagnosisTest {
         String quoted = Objects.requireNonNull(cause(diagnosis).evidence());
         assertTrue(quoted.contains("tocommit(16152654) is out of range [lastIndex(16061986)]"), quoted);
         assertTrue(quoted.length() < 500, quoted);
-        String last = diagnosis.lastLines().get(0);
+        String last = diagnosis.logTail().get(0);
         assertTrue(last.startsWith("?[2J??xxx"), last);
         assertTrue(last.length() < 500, last);
     }
@@ -617,7 +621,7 @@ final class DiagnosisTest {
     }
 
     private static FindingView assertMends(String ids, TestEvidence seen) {
-        return assertFound(ids, RecoveryAdvice.MENDS, seen);
+        return assertFound(ids, RecoveryAdvice.RECOMMENDED, seen);
     }
 
     private static void assertRuledOut(String ids, String why, DiagnosisReport diagnosis) {

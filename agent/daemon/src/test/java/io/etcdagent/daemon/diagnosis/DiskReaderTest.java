@@ -172,7 +172,7 @@ final class DiskReaderTest {
         writeLog();
         DiagnosisReport diagnosis = diagnosis(LAST);
         assertFound("stopped", "", diagnosis);
-        assertEquals(List.of(), diagnosis.unseen());
+        assertEquals(List.of(), diagnosis.skippedChecks());
     }
 
     @Test
@@ -182,7 +182,7 @@ final class DiskReaderTest {
                 "rolled-back",
                 "Its log on the disk ends with entry 20 of term 7, but had entry 21 ",
                 diagnosis(LAST + 1));
-        assertEquals(RecoveryAdvice.MENDS, cause.recovery());
+        assertEquals(RecoveryAdvice.RECOMMENDED, cause.recovery());
         assertTrue(cause.reasons().toString().contains(" has 50000."), cause::toString);
     }
 
@@ -194,7 +194,7 @@ final class DiskReaderTest {
                 "wal-corrupt",
                 "Its log on the disk is damaged: .*" + segment.getFileName() + ": at byte \\d+: ",
                 diagnosis(LAST));
-        assertEquals(RecoveryAdvice.MENDS, cause.recovery());
+        assertEquals(RecoveryAdvice.RECOMMENDED, cause.recovery());
         Files.write(segment, new byte[0]);
         assertFound("wal-corrupt", "Its log on the disk is damaged: ", diagnosis(LAST));
     }
@@ -239,7 +239,7 @@ final class DiskReaderTest {
     private void assertUnseen(String words) {
         DiagnosisReport diagnosis = diagnosis(LAST + 1);
         assertFound("stopped", "", diagnosis);
-        assertTrue(diagnosis.unseen().toString().contains(words), diagnosis::toString);
+        assertTrue(diagnosis.skippedChecks().toString().contains(words), diagnosis::toString);
     }
 
     // ---- a member without data ----

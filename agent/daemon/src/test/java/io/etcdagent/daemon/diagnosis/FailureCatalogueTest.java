@@ -96,7 +96,7 @@ final class FailureCatalogueTest {
             assertTrue(sentence.matches("(?:[A-Z{]|etcd|systemd).*\\."), sentence);
         }
         assertTrue(failure.why().isEmpty() || failure.why().endsWith("."), failure.why());
-        assertTrue(!failure.next().isEmpty() || failure.recovery() == RecoveryAdvice.MENDS, failure.id());
+        assertTrue(!failure.next().isEmpty() || failure.recovery() == RecoveryAdvice.RECOMMENDED, failure.id());
         Evidence evidence = TestEvidence.of(3).evidence();
         Stream.concat(
                         Stream.of(failure.meaning(), failure.why(), failure.avoid()),
@@ -110,7 +110,7 @@ final class FailureCatalogueTest {
         List<String> ids = FailureCatalogue.ALL.stream().map(Failure::id).toList();
         assertEquals(ids.size(), Set.copyOf(ids).size(), ids.toString());
         List<String> mended = FailureCatalogue.ALL.stream()
-                .filter(failure -> failure.recovery() == RecoveryAdvice.MENDS)
+                .filter(failure -> failure.recovery() == RecoveryAdvice.RECOMMENDED)
                 .map(Failure::id)
                 .toList();
         assertTrue(mended.containsAll(List.of("rolled-back", "wiped", "removed")), mended.toString());

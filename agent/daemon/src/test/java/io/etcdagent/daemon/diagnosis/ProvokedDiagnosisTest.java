@@ -117,7 +117,7 @@ final class ProvokedDiagnosisTest {
                 ? diagnosis.findings().get(1)
                 : first;
         assertEquals(expected.id(), found.id(), () -> diagnosis.toString());
-        assertEquals(expected.mended(), found.recovery() == RecoveryAdvice.MENDS, found.id());
+        assertEquals(expected.mended(), found.recovery() == RecoveryAdvice.RECOMMENDED, found.id());
         assertFalse(found.reasons().isEmpty(), "no reasons");
         if (expected.byLog()) {
             String line = Objects.requireNonNull(found.evidence(), "no line is shown as evidence");

@@ -127,8 +127,8 @@ final class TestEvidence {
     }
 
     TestEvidence keptDown() {
-        work = Optional.of(new OwnOperation(
-                "op-1", OperationKind.STOP, OperationState.RUNNING, Phase.BETWEEN, Optional.of("run")));
+        work = Optional.of(
+                new OwnOperation("op-1", OperationKind.STOP, OperationState.RUNNING, Phase.HOOK, Optional.of("run")));
         return this;
     }
 

@@ -6,7 +6,7 @@ import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.OperationView;
 import io.etcdagent.protocol.client.AgentException;
-import io.etcdagent.protocol.client.AgentProblem;
+import io.etcdagent.protocol.client.AgentProblemException;
 import io.etcdagent.testkit.Await;
 import io.etcdagent.testkit.FaultPoints;
 import io.etcdagent.testkit.Outage;
@@ -215,7 +215,7 @@ final class Trial {
     private static Operation order(TestAgent agent, OperationRequest request) {
         List<GateView> closed = new ArrayList<>();
         return Await.until(
-                        agent.name() + " takes the order to " + request.kind().word(),
+                        agent.name() + " takes the order to " + request.kind().wireName(),
                         FaultCluster.WITHIN,
                         () -> ask(agent, request, closed),
                         Optional::isPresent)
@@ -226,7 +226,7 @@ final class Trial {
             throws AgentException {
         try {
             return Optional.of(new Operation(agent, agent.order(request)));
-        } catch (AgentProblem refused) {
+        } catch (AgentProblemException refused) {
             if (refused.gates().isEmpty()) {
                 throw refused;
             }
@@ -238,7 +238,7 @@ final class Trial {
     private static OperationRequest restart(@Nullable String step) {
         return OperationRequest.of(OperationKind.RESTART)
                 .withReason("a test")
-                .withBetween(step)
+                .withHook(step)
                 .withSettleSeconds(0.0);
     }
 

@@ -50,7 +50,7 @@ class DiskSpaceGateTest {
 
         GateView gate = DiskSpaceGate.forLocalMember(cluster, OptionalLong.of(74 * MIB), Set.of());
 
-        assertTrue(gate.evidence().contains(FileSize.of(100 * MIB)), gate::evidence);
+        assertTrue(gate.evidence().contains(FileSize.format(100 * MIB)), gate::evidence);
     }
 
     @Test

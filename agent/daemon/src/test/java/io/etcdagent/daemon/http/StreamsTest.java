@@ -142,7 +142,7 @@ class StreamsTest {
         following.follower().next(Samples.event(1, "queue"));
         following.follower().end();
         String all = client.readToEnd();
-        String line = Messages.compact(Samples.event(1, "queue")) + '\n';
+        String line = Messages.toJson(Samples.event(1, "queue")) + '\n';
         assertEquals(line, all.substring(all.indexOf("\r\n\r\n") + 4));
     }
 

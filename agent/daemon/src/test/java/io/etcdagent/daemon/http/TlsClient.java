@@ -1,7 +1,7 @@
 package io.etcdagent.daemon.http;
 
 import io.etcdagent.daemon.tls.AgentPem;
-import io.etcdagent.protocol.tls.CertifiedKey;
+import io.etcdagent.protocol.tls.KeyManagers;
 import io.etcdagent.protocol.tls.TlsFilesException;
 import io.etcdagent.testkit.TestCertificates.Issued;
 import java.io.Closeable;
@@ -39,7 +39,7 @@ public final class TlsClient implements Closeable {
         try {
             KeyManager[] shown = {};
             if (own.isPresent()) {
-                shown = CertifiedKey.read(
+                shown = KeyManagers.read(
                                 AgentPem.of(own.get().certificate()),
                                 AgentPem.of(own.get().key()))
                         .getKeyManagers();

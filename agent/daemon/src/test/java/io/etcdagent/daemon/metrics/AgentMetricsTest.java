@@ -206,7 +206,7 @@ class AgentMetricsTest {
 
     private static OperationEvent ended() {
         return new OperationEvent(
-                1, "now", 10, Samples.operation(OperationKind.RESTART, OperationState.SUCCEEDED, Phase.CLEAR, ""));
+                1, "now", 10, Samples.operation(OperationKind.RESTART, OperationState.SUCCEEDED, Phase.CLEANUP, ""));
     }
 
     private static EtcdMetrics etcd(OptionalDouble proposalsFailed) {

@@ -133,7 +133,7 @@ class EventCountersTest {
     @Test
     void durationCountsInEveryBucketWithAtLeastItsSize() {
         for (int millis : new int[] {50, 100, 101, 2_500, 400_000}) {
-            counters.accepted(OperationKind.RESTART).accept(event(millis, Phase.QUEUE, OperationState.CANCELLED));
+            counters.accepted(OperationKind.RESTART).accept(event(millis, Phase.QUEUE, OperationState.CANCELED));
         }
 
         Exposition page = page();

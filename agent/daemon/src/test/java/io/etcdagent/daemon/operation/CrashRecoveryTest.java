@@ -138,7 +138,7 @@ class CrashRecoveryTest {
      */
     @Test
     void theRecordOfARestartThatHadStoppedNothingIsRemovedThoughTheMemberIsNotWell() throws Exception {
-        leave(OperationKind.RESTART, Phase.ARM);
+        leave(OperationKind.RESTART, Phase.ARM_TIMER);
         assertEquals(new PendingWork.None(), pass(crashRecovery()));
         assertFalse(beside.hasRecord());
         assertEquals(1, unit.disarmed());
@@ -239,7 +239,7 @@ class CrashRecoveryTest {
     @Test
     void aRebootAfterWhichTheMembersDifferHasFailed() throws Exception {
         journal.entry = Optional.of(
-                DependenciesBesideOneMember.left(OperationKind.REBOOT_LOCK, Phase.BETWEEN, null, null, "earlier boot")
+                DependenciesBesideOneMember.left(OperationKind.REBOOT_LOCK, Phase.HOOK, null, null, "earlier boot")
                         .withBaseline(new JournalEntry.Baseline(false, List.of("abc"), 0)));
         home = true;
 
@@ -322,7 +322,7 @@ class CrashRecoveryTest {
 
     @Test
     void etcdIsNotStartedIntoAStepThatCannotBeSeenNowAndThen() throws Exception {
-        journal.entry = Optional.of(left(OperationKind.RESTART, Phase.BETWEEN, "run-1", "reseed"));
+        journal.entry = Optional.of(left(OperationKind.RESTART, Phase.HOOK, "run-1", "reseed"));
         steps.begin("reseed");
         CrashRecovery crashRecovery = crashRecovery();
 
@@ -338,7 +338,7 @@ class CrashRecoveryTest {
     /** The host may go down at any moment, and then its record must exist. */
     @Test
     void etcdIsNotStartedWhileAnOrderedRebootIsYetToCome() throws Exception {
-        journal.entry = Optional.of(left(OperationKind.RESTART, Phase.BETWEEN, "run-1", "reboot"));
+        journal.entry = Optional.of(left(OperationKind.RESTART, Phase.HOOK, "run-1", "reboot"));
         steps.begin("reboot");
         steps.ends(Optional.of(new Ended(true, "exit status 0")));
 
@@ -349,8 +349,8 @@ class CrashRecoveryTest {
 
     @Test
     void aRestartThatRebootedItsHostHasSucceededOnceTheMemberIsBack() throws Exception {
-        leave(OperationKind.RESTART, Phase.BETWEEN);
-        journal.entry = Optional.of(left(OperationKind.RESTART, Phase.BETWEEN, "run-1", "reboot", "the boot before"));
+        leave(OperationKind.RESTART, Phase.HOOK);
+        journal.entry = Optional.of(left(OperationKind.RESTART, Phase.HOOK, "run-1", "reboot", "the boot before"));
         assertInstanceOf(PendingWork.NotBack.class, pass(crashRecovery()));
         home = true;
 
@@ -363,13 +363,13 @@ class CrashRecoveryTest {
     @Test
     void aRebootLockStandsUntilTheHostWasRebootedAndItsMemberIsBack() throws Exception {
         CrashRecovery crashRecovery = crashRecovery();
-        leave(OperationKind.REBOOT_LOCK, Phase.BETWEEN);
+        leave(OperationKind.REBOOT_LOCK, Phase.HOOK);
         home = true;
         assertInstanceOf(PendingWork.StoppedOnPurpose.class, pass(crashRecovery));
         assertEquals(0, unit.starts());
 
         home = false;
-        journal.entry = Optional.of(left(OperationKind.REBOOT_LOCK, Phase.BETWEEN, "run-1", null, "the boot before"));
+        journal.entry = Optional.of(left(OperationKind.REBOOT_LOCK, Phase.HOOK, "run-1", null, "the boot before"));
         assertInstanceOf(PendingWork.NotBack.class, pass(crashRecovery));
         home = true;
 
@@ -382,13 +382,13 @@ class CrashRecoveryTest {
     /** Otherwise a script that requests the lock again would be refused until somebody releases it. */
     @Test
     void aRebootLockCanBeRecognizedThoughItsAgentDiedBeforeItsRecordWasComplete() throws Exception {
-        leave(OperationKind.REBOOT_LOCK, Phase.BETWEEN);
-        beside.writeRecord(OperationKind.REBOOT_LOCK, Phase.MARK);
+        leave(OperationKind.REBOOT_LOCK, Phase.HOOK);
+        beside.writeRecord(OperationKind.REBOOT_LOCK, Phase.RECORD);
 
         assertInstanceOf(PendingWork.StoppedOnPurpose.class, pass(crashRecovery()));
 
         DisruptionRecord record = beside.with(unit, this::look, journal, time).record();
-        assertEquals(Phase.BETWEEN, record.read().orElseThrow().disruption().phase());
+        assertEquals(Phase.HOOK, record.read().orElseThrow().disruption().phase());
     }
 
     /** The quorum may be missing just because this member is down. */
@@ -405,7 +405,7 @@ class CrashRecoveryTest {
     @Test
     void aMemberThatWasStoppedBeforeItsRecoveryCanBeStartedWithoutAQuorum() throws Exception {
         journal.entry = Optional.of(left(OperationKind.RECOVER, Phase.STOP, "run-1", null)
-                .after(Optional.of(left(OperationKind.STOP, Phase.BETWEEN, "run-1", null))));
+                .after(Optional.of(left(OperationKind.STOP, Phase.HOOK, "run-1", null))));
 
         assertInstanceOf(PendingWork.StoppedOnPurpose.class, passWithoutQuorum());
 

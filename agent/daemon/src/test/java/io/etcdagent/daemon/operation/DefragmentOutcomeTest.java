@@ -6,7 +6,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.operation.DefragmentOperation.Outcome;
 import io.etcdagent.protocol.OperationState;
-import io.etcdagent.protocol.OperationView.BackendSpace;
+import io.etcdagent.protocol.OperationView.DbSizeChange;
 import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -34,7 +34,7 @@ class DefragmentOutcomeTest {
         assertEquals(
                 Optional.ofNullable(after)
                         .filter(size -> state == OperationState.SUCCEEDED)
-                        .map(size -> new BackendSpace(40_960, size)),
+                        .map(size -> new DbSizeChange(40_960, size)),
                 outcome.space());
         assertTrue(outcome.words(NODE).contains(words), outcome.words(NODE));
     }

@@ -68,7 +68,7 @@ record DependenciesBesideOneMember(EtcdConnections connections, URI endpoint, Du
 
     static JournalEntry left(
             OperationKind kind, Phase phase, @Nullable String invocation, @Nullable String step, String boot) {
-        return JournalEntry.of("op-1", request(kind).withBetween(step), "nobody", NODE, Optional.of(boot), BEGAN)
+        return JournalEntry.of("op-1", request(kind).withHook(step), "nobody", NODE, Optional.of(boot), BEGAN)
                 .at(phase)
                 .before(Optional.ofNullable(invocation));
     }

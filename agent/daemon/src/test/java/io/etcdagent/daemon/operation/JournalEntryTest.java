@@ -29,11 +29,11 @@ class JournalEntryTest {
     }
 
     private static Set<Phase> from(Phase first) {
-        return EnumSet.range(first, Phase.CLEAR);
+        return EnumSet.range(first, Phase.CLEANUP);
     }
 
     private static Set<Phase> before(Phase end) {
-        return EnumSet.complementOf(EnumSet.range(end, Phase.CLEAR));
+        return EnumSet.complementOf(EnumSet.range(end, Phase.CLEANUP));
     }
 
     @Test
@@ -44,7 +44,7 @@ class JournalEntryTest {
 
     @Test
     void onlyAStopThatMayHaveBeenCarriedOutAndIsNotOnItsWayBackKeepsEtcdDown() {
-        assertEquals(Set.of(Phase.STOP, Phase.BETWEEN), phases(OperationKind.STOP, JournalEntry::keepsDown));
+        assertEquals(Set.of(Phase.STOP, Phase.HOOK), phases(OperationKind.STOP, JournalEntry::keepsDown));
         assertEquals(NEVER, phases(OperationKind.RESTART, JournalEntry::keepsDown));
         assertEquals(NEVER, phases(OperationKind.START, JournalEntry::keepsDown));
     }
@@ -73,7 +73,7 @@ class JournalEntryTest {
     /** Otherwise an agent that died during the recovery would start a member that an operator keeps down. */
     @Test
     void aRecoveryThatHasChangedNothingLeavesAStoppedMemberDown() {
-        Optional<JournalEntry> stop = Optional.of(left(OperationKind.STOP, Phase.BETWEEN, "run-1", null));
+        Optional<JournalEntry> stop = Optional.of(left(OperationKind.STOP, Phase.HOOK, "run-1", null));
         JournalEntry recovery = left(OperationKind.RECOVER, Phase.STOP, "run-1", null);
 
         assertTrue(recovery.after(stop).keepsDown());

@@ -21,7 +21,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 
 class JournalTest {
 
-    private static final JournalEntry STOP = left(OperationKind.STOP, Phase.BETWEEN, "run-1", null);
+    private static final JournalEntry STOP = left(OperationKind.STOP, Phase.HOOK, "run-1", null);
 
     @TempDir
     Path directory;

@@ -98,7 +98,7 @@ final class OperationHistoryTest {
     void ofAnOperationThatWasCutOffTheJournalAndCrashRecoveryTellTheOutcome() {
         PendingWork nothing = new PendingWork.None();
         JournalEntry cutOff = left(OperationKind.RESTART, Phase.START, null, null);
-        JournalEntry stop = left(OperationKind.STOP, Phase.BETWEEN, null, null);
+        JournalEntry stop = left(OperationKind.STOP, Phase.HOOK, null, null);
 
         assertOutcome(OperationState.SUCCEEDED, "", cutOff.ended(OperationState.SUCCEEDED), nothing);
         assertOutcome(
@@ -106,12 +106,12 @@ final class OperationHistoryTest {
         assertOutcome(
                 OperationState.FAILED,
                 "nothing was stopped",
-                cutOff.at(Phase.MARK).ended(OperationState.FAILED),
+                cutOff.at(Phase.RECORD).ended(OperationState.FAILED),
                 nothing);
         assertOutcome(
                 OperationState.SUCCEEDED,
                 "the host was rebooted, and m1 (8000000000000001) is healthy again",
-                left(OperationKind.RESTART, Phase.CLEAR, null, "reboot").ended(OperationState.SUCCEEDED),
+                left(OperationKind.RESTART, Phase.CLEANUP, null, "reboot").ended(OperationState.SUCCEEDED),
                 nothing);
         assertOutcome(OperationState.RUNNING, "finishing the operation", cutOff, new PendingWork.NotBack("down"));
         assertOutcome(OperationState.SUCCEEDED, "kept down", stop, new PendingWork.StoppedOnPurpose("kept down"));
@@ -202,7 +202,7 @@ final class OperationHistoryTest {
     void whoFollowsAfterAnEventIsGivenTheNextOnesOnly() {
         OperationEvents events = events(ID);
         events.enter(Phase.CHECK, "asking");
-        events.enter(Phase.MARK, "marking");
+        events.enter(Phase.RECORD, "marking");
         List<Long> told = new ArrayList<>();
 
         events.listen(2, event -> told.add(event.sequence()));

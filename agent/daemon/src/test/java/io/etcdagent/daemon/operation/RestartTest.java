@@ -250,7 +250,7 @@ final class RestartTest {
                 .submit(request(kind), "nobody", Duration.ZERO, Optional.empty())
                 .id();
         return Await.until(
-                "the " + kind.word() + " has ended",
+                "the " + kind.wireName() + " has ended",
                 SOON,
                 () -> operations.events(id).view(),
                 view -> view.state() != OperationState.RUNNING);
@@ -291,7 +291,7 @@ final class RestartTest {
 
         @Override
         public void write(JournalEntry entry) throws JournalException {
-            if (!goesWell("write " + entry.phase().word())) {
+            if (!goesWell("write " + entry.phase().wireName())) {
                 throw new JournalException("the disk is full", new IOException("a test"));
             }
             file.write(entry);

@@ -135,7 +135,7 @@ final class RolloutTest {
     @Test
     void aPausedOneEndsWhenNothingIsLeftToDo() throws Exception {
         Rollout paused = Example.at(fresh, M1, RUNNING, 1).changed(RolloutState.PAUSED, "uid 0", "", NOW);
-        assertFalse(paused.view().atRest());
+        assertFalse(paused.view().isIdle());
 
         Rollout over = all(paused, SUCCEEDED, SUCCEEDED, SUCCEEDED).concluded(NOW);
         assertEquals(RolloutState.SUCCEEDED, over.view().state());
@@ -186,7 +186,7 @@ final class RolloutTest {
                 "paused by uid 0: the pager; no further member is stopped",
                 paused.view().message());
         assertEquals(new RolloutPause("uid 0", "the pager", NOW), paused.view().pause());
-        assertTrue(paused.view().atRest());
+        assertTrue(paused.view().isIdle());
         assertSame(paused, paused.changed(RolloutState.PAUSED, "uid 1", "another", "later"));
     }
 

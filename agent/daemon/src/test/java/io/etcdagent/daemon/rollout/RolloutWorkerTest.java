@@ -94,7 +94,7 @@ final class RolloutWorkerTest {
                         M1.hex(),
                         "m1",
                         RolloutMemberState.RUNNING,
-                        Phase.BETWEEN,
+                        Phase.HOOK,
                         "",
                         null,
                         null,

@@ -195,9 +195,9 @@ class AgentsSimulationTest {
             int settle = scheduler.random().nextInt(3);
             stopAsked |= kind == OperationKind.STOP;
             OperationRequest request =
-                    OperationRequest.of(kind).withSettleSeconds((double) settle).withBetween(between.orElse(null));
+                    OperationRequest.of(kind).withSettleSeconds((double) settle).withHook(between.orElse(null));
             ask(
-                    "asks for a " + kind.word(),
+                    "asks for a " + kind.wireName(),
                     asked -> asked.operations().submit(request, "op", patience, Optional.empty()));
         }
 

@@ -142,7 +142,7 @@ class RestartLockSimulationTest {
                     "1",
                     name,
                     name,
-                    Phase.MARK,
+                    Phase.RECORD,
                     "",
                     "",
                     "");

@@ -42,7 +42,7 @@ class StatusLineTest {
 
         String line = line(new HealthReport(healthy.cluster(), List.of(), node, null, null));
 
-        assertTrue(line.contains(Verdict.DEGRADED.word()), line);
+        assertTrue(line.contains(Verdict.DEGRADED.wireName()), line);
     }
 
     @Test

@@ -3,22 +3,23 @@ package io.etcdagent.protocol.client;
 import org.jspecify.annotations.Nullable;
 
 /** The agent did not answer, or not completely. It is then not known whether it carried out the request. */
-public final class AgentUnreachable extends AgentException {
+public final class AgentUnreachableException extends AgentException {
 
     private static final long serialVersionUID = 1;
 
     /** Why, and what to do about it. */
     public enum Reason {
-        MISSING("there is no such socket", "Check that the agent is running on this host: systemctl status etcd-agent"),
-        REFUSED(
+        SOCKET_MISSING(
+                "there is no such socket", "Check that the agent is running on this host: systemctl status etcd-agent"),
+        SOCKET_REFUSED(
                 "the socket is there, but nobody listens on it",
                 "Start the agent: systemctl start etcd-agent; if it ends again: journalctl -u etcd-agent -n 50"),
-        DENIED(
+        PERMISSION_DENIED(
                 "permission denied",
                 "Run this as root, or as a member of the group etcd-agent: usermod -aG etcd-agent USER, and log in again"),
         BUSY("it accepts no connection", "See what it is busy with: journalctl -u etcd-agent -n 50"),
         TIMED_OUT("no complete answer in time", "See what it is busy with: journalctl -u etcd-agent -n 50"),
-        BROKEN(
+        CONNECTION_LOST(
                 "the connection was lost before the answer was complete",
                 "The agent ended, or it disconnected this client because it read nothing for a minute; to check: systemctl"
                         + " status etcd-agent"),
@@ -27,28 +28,28 @@ public final class AgentUnreachable extends AgentException {
                 "nobody listens there",
                 "On that node: is ETCD_AGENT_LISTEN set in /etc/default/etcd-agent, and does the agent run? systemctl"
                         + " status etcd-agent; ss -ltn"),
-        NO_WAY(
+        HOST_UNREACHABLE(
                 "its host cannot be reached",
                 "Is the host up, and does a firewall let this port through? nc -vz HOST PORT"),
-        NO_TLS(
+        TLS_HANDSHAKE_FAILED(
                 "what answers there does not speak TLS 1.3",
                 "Is the port right? An agent listens where ETCD_AGENT_LISTEN in /etc/default/etcd-agent says; its log"
                         + " may have the reason: journalctl -u etcd-agent -n 20"),
-        UNTRUSTED(
+        SERVER_CERTIFICATE_UNTRUSTED(
                 "its certificate is not accepted",
                 "Did the authority in --cacert sign it, and is it valid for this host? openssl s_client -connect HOST:PORT"
                         + " </dev/null | openssl x509 -noout -issuer -dates -ext subjectAltName,extendedKeyUsage"),
-        CERTIFICATE_REFUSED(
+        CLIENT_CERTIFICATE_REJECTED(
                 "it does not accept your certificate",
                 "Is --cert good, for clients, and signed by an authority in the file that ETCD_AGENT_LISTEN_CACERT names"
                         + " there? openssl x509 -noout -issuer -enddate -ext extendedKeyUsage -in FILE; the agent's log"
                         + " has its reason: journalctl -u etcd-agent -n 20");
 
-        private final String sentence;
+        private final String description;
         private final String remedy;
 
-        Reason(String sentence, String remedy) {
-            this.sentence = sentence;
+        Reason(String description, String remedy) {
+            this.description = description;
             this.remedy = remedy;
         }
     }
@@ -56,8 +57,8 @@ public final class AgentUnreachable extends AgentException {
     private final Reason reason;
 
     /** @param cause the message of its root cause is added; null if the reason alone is clear enough */
-    AgentUnreachable(Reason reason, String agent, @Nullable Throwable cause) {
-        super("cannot reach the agent at " + agent + ": " + reason.sentence + detail(cause), cause);
+    AgentUnreachableException(Reason reason, String agent, @Nullable Throwable cause) {
+        super("cannot reach the agent at " + agent + ": " + reason.description + detail(cause), cause);
         this.reason = reason;
     }
 

@@ -3,18 +3,18 @@ package io.etcdagent.protocol.client;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.Problem;
 import io.etcdagent.protocol.Problem.ConflictView;
-import io.etcdagent.protocol.Word;
+import io.etcdagent.protocol.WireEnum;
 import java.util.List;
 import java.util.Optional;
 import java.util.stream.Stream;
 
 /** The agent received the request, and answered with a problem. */
-public final class AgentProblem extends AgentException {
+public final class AgentProblemException extends AgentException {
 
     private static final long serialVersionUID = 1;
 
     /** The kinds of problems that a client may want to distinguish. All others are {@link #OTHER}. */
-    public enum Kind implements Word {
+    public enum Kind implements WireEnum {
         DENIED_BY_ETCD,
         /** Something is in the way; {@link #conflict} may name it. */
         CONFLICT,
@@ -29,7 +29,7 @@ public final class AgentProblem extends AgentException {
 
     private final transient Problem problem;
 
-    AgentProblem(Problem problem) {
+    AgentProblemException(Problem problem) {
         super(problem.title() + ": " + problem.detail(), null);
         this.problem = problem;
     }
@@ -41,7 +41,7 @@ public final class AgentProblem extends AgentException {
     /** The kind of the problem, by the last part of its type. */
     public Kind kind() {
         return Stream.of(Kind.values())
-                .filter(kind -> problem.type().equals("/problems/" + kind.word()))
+                .filter(kind -> problem.type().equals("/problems/" + kind.wireName()))
                 .findFirst()
                 .orElse(Kind.OTHER);
     }

@@ -3,11 +3,11 @@ package io.etcdagent.protocol.client;
 import org.jspecify.annotations.Nullable;
 
 /** The answer is not one of an agent. Another program may have sent it, or an agent of an incompatible version. */
-public final class AgentProtocolError extends AgentException {
+public final class AgentProtocolException extends AgentException {
 
     private static final long serialVersionUID = 1;
 
-    AgentProtocolError(String message, @Nullable Throwable cause) {
+    AgentProtocolException(String message, @Nullable Throwable cause) {
         super(message, cause);
     }
 }

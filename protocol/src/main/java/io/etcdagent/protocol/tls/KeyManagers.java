@@ -12,11 +12,11 @@ import java.util.List;
 import javax.net.ssl.KeyManagerFactory;
 
 /** A private key and its certificate, with which a client or a server identifies itself. */
-public final class CertifiedKey {
+public final class KeyManagers {
 
     private static final char[] NO_PASSWORD = {};
 
-    private CertifiedKey() {}
+    private KeyManagers() {}
 
     /**
      * Reads the two files, for use with TLS.
@@ -28,23 +28,23 @@ public final class CertifiedKey {
     public static KeyManagerFactory read(PemFile certFile, PemFile keyFile) throws TlsFilesException {
         List<X509Certificate> chain = certFile.certificates();
         PrivateKey key = keyFile.privateKey();
-        requirePair(chain.get(0).getPublicKey(), key, certFile.path(), keyFile.path());
+        checkKeyMatches(chain.get(0).getPublicKey(), key, certFile.path(), keyFile.path());
         try {
             // The default type of store encrypts the key ten thousand times over, which would take most of the time
             // that an agent needs to start.
-            KeyStore keys = KeyStore.getInstance("JKS");
-            keys.load(null, null);
-            keys.setKeyEntry("own", key, NO_PASSWORD, chain.toArray(X509Certificate[]::new));
-            KeyManagerFactory shown = KeyManagerFactory.getInstance(KeyManagerFactory.getDefaultAlgorithm());
-            shown.init(keys, NO_PASSWORD);
-            return shown;
+            KeyStore keyStore = KeyStore.getInstance("JKS");
+            keyStore.load(null, null);
+            keyStore.setKeyEntry("own", key, NO_PASSWORD, chain.toArray(X509Certificate[]::new));
+            KeyManagerFactory factory = KeyManagerFactory.getInstance(KeyManagerFactory.getDefaultAlgorithm());
+            factory.init(keyStore, NO_PASSWORD);
+            return factory;
         } catch (GeneralSecurityException | IOException e) {
             throw new TlsFilesException(certFile.path(), "TLS cannot be set up with it: " + e.getMessage(), e);
         }
     }
 
     /** Checks that key and certificate belong together. Otherwise the only symptom would be a refused handshake. */
-    private static void requirePair(PublicKey certified, PrivateKey key, Path certFile, Path keyFile)
+    private static void checkKeyMatches(PublicKey publicKey, PrivateKey key, Path certFile, Path keyFile)
             throws TlsFilesException {
         byte[] probe = {1};
         try {
@@ -56,10 +56,10 @@ public final class CertifiedKey {
                     });
             signature.initSign(key);
             signature.update(probe);
-            byte[] signed = signature.sign();
-            signature.initVerify(certified);
+            byte[] signatureBytes = signature.sign();
+            signature.initVerify(publicKey);
             signature.update(probe);
-            if (signature.verify(signed)) {
+            if (signature.verify(signatureBytes)) {
                 return;
             }
         } catch (GeneralSecurityException e) {
