@@ -1,6 +1,6 @@
 package io.etcdagent.ctl;
 
-import io.etcdagent.ctl.terminal.Colour;
+import io.etcdagent.ctl.terminal.Color;
 import io.etcdagent.protocol.AcceptRollbackRequest;
 import io.etcdagent.protocol.AcceptedRollback;
 import io.etcdagent.protocol.client.AgentException;
@@ -23,7 +23,7 @@ import picocli.CommandLine.Option;
 final class AcceptRollbackCommand implements Subcommand {
 
     @Mixin
-    private final RequestOptions.Reason reason = new RequestOptions.Reason();
+    private final RequestOptions.ReasonOption reason = new RequestOptions.ReasonOption();
 
     @Option(
             names = "--force",
@@ -33,19 +33,19 @@ final class AcceptRollbackCommand implements Subcommand {
     private boolean force;
 
     @Override
-    public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandFailure {
-        AcceptRollbackRequest request = new AcceptRollbackRequest(reason.requiredBy("accept-rollback"), force);
+    public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
+        AcceptRollbackRequest request = new AcceptRollbackRequest(reason.require("accept-rollback"), force);
         return ctl.print(ctl.request(agent -> agent.acceptRollback(request)), AcceptRollbackCommand::lines);
     }
 
-    private static List<String> lines(AcceptedRollback accepted) {
+    private static List<String> lines(AcceptedRollback result) {
         List<String> lines = new ArrayList<>();
-        lines.add(Colour.GOOD.of("accepted cluster " + accepted.clusterId() + " at revision " + accepted.revision())
+        lines.add(Color.GREEN.apply("accepted cluster " + result.clusterId() + " at revision " + result.revision())
                 + "; the other agents follow within seconds");
-        if (accepted.abortedRollout() != null) {
-            lines.add("aborted rollout " + accepted.abortedRollout());
+        if (result.abortedRollout() != null) {
+            lines.add("aborted rollout " + result.abortedRollout());
         }
-        for (String member : accepted.excluded()) {
+        for (String member : result.excluded()) {
             lines.add(member + " did not respond and may have other data; do not start it, but run on its host:"
                     + " etcd-agentctl recover --override data-unusable --reason 'the cluster was restored'");
         }

@@ -1,6 +1,6 @@
 package io.etcdagent.ctl;
 
-import static io.etcdagent.ctl.CommandFailure.usage;
+import static io.etcdagent.ctl.CommandException.usage;
 
 import io.etcdagent.protocol.client.AgentAddress;
 import io.etcdagent.protocol.client.TlsTransport;
@@ -56,11 +56,11 @@ final class AgentOptions {
     /**
      * Returns how to connect to that agent. Does not connect yet.
      *
-     * @param usualSocket the socket of this host's agent, unless an option names another one
+     * @param defaultSocket the socket of this host's agent, unless an option names another one
      */
-    Transport transport(Path usualSocket) throws CommandFailure {
+    Transport transport(Path defaultSocket) throws CommandException {
         if (host == null && cert == null && key == null && cacert == null) {
-            return new UnixSocketTransport(socket == null ? usualSocket : socket);
+            return new UnixSocketTransport(socket == null ? defaultSocket : socket);
         }
         if (host == null || cert == null || key == null || cacert == null || socket != null) {
             throw usage("for the agent on another host, use --host, --cert, --key and --cacert together, without"
@@ -68,7 +68,7 @@ final class AgentOptions {
         }
         try {
             Transport transport = new TlsTransport(AgentAddress.parse(host), cert, key, cacert);
-            refuseIfPublic(key);
+            requireNotWorldReadable(key);
             return transport;
         } catch (TlsFilesException | IllegalArgumentException unusable) {
             throw usage(String.valueOf(unusable.getMessage()));
@@ -78,7 +78,7 @@ final class AgentOptions {
     /**
      * Refuses {@code --host} for a command that reads files of this machine, which would be those of the wrong host.
      */
-    void refuseAnotherHost() throws CommandFailure {
+    void requireLocalHost() throws CommandException {
         if (host != null) {
             throw usage("this command reads files on this machine and cannot be used with --host; run it on that"
                     + " machine, or copy the files from there");
@@ -88,7 +88,7 @@ final class AgentOptions {
     /**
      * Refuses a private key that every user of this host can read, because then all of them can do what its owner may.
      */
-    private static void refuseIfPublic(Path key) throws CommandFailure {
+    private static void requireNotWorldReadable(Path key) throws CommandException {
         try {
             if (Files.getPosixFilePermissions(key).contains(PosixFilePermission.OTHERS_READ)) {
                 throw usage("every user on this host can read the private key " + key + "; protect it first: chmod o= "

@@ -2,7 +2,7 @@ package io.etcdagent.ctl;
 
 import static io.etcdagent.ctl.terminal.Text.member;
 
-import io.etcdagent.ctl.terminal.Colour;
+import io.etcdagent.ctl.terminal.Color;
 import io.etcdagent.protocol.AlarmsView;
 import io.etcdagent.protocol.AlarmsView.AlarmView;
 import io.etcdagent.protocol.OperationKind;
@@ -31,7 +31,7 @@ class AlarmsCommand implements Subcommand {
     }
 
     @Override
-    public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandFailure {
+    public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
         return ctl.print(ctl.agent().alarms(), AlarmsCommand::lines);
     }
 
@@ -41,7 +41,7 @@ class AlarmsCommand implements Subcommand {
         }
         List<String> lines = new ArrayList<>();
         for (AlarmView alarm : view.alarms()) {
-            lines.add(Colour.BAD.of(alarm.alarm()) + " on "
+            lines.add(Color.RED.apply(alarm.alarm()) + " on "
                     + (alarm.memberName().isEmpty()
                             ? alarm.memberId() + ", which is not a member"
                             : member(alarm.memberName(), alarm.memberId())));
@@ -84,10 +84,11 @@ class AlarmsCommand implements Subcommand {
         private @Nullable Long keepRevisions;
 
         @Mixin
-        private final RequestOptions.Reason reason = new RequestOptions.Reason();
+        private final RequestOptions.ReasonOption reason = new RequestOptions.ReasonOption();
 
         @Override
-        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandFailure, IOException, InterruptedException {
+        public ExitCode run(EtcdAgentCtl ctl)
+                throws AgentException, CommandException, IOException, InterruptedException {
             OperationRequest request = OperationRequest.of(OperationKind.CLEAR_ALARM)
                     .withReason(reason.text())
                     .withDryRun(dryRun)

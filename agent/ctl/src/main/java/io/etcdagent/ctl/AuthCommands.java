@@ -16,19 +16,19 @@ import picocli.CommandLine.Command;
 /** The commands that list etcd's users and roles. */
 final class AuthCommands {
 
-    private static final String NEEDS_ROOT =
+    private static final String ROOT_ROLE_NOTE =
             "If authentication is on, the agent's own etcd user needs the root role for this.";
 
     private AuthCommands() {}
 
     @Command(
             name = "users",
-            description = {"List etcd users and their roles", NEEDS_ROOT},
+            description = {"List etcd users and their roles", ROOT_ROLE_NOTE},
             footer = {"  etcd-agentctl users", "  etcd-agentctl users -o json"})
     static final class UsersCommand implements Subcommand {
 
         @Override
-        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandFailure {
+        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
             return ctl.print(ctl.agent().users(), UsersCommand::lines);
         }
 
@@ -46,12 +46,12 @@ final class AuthCommands {
 
     @Command(
             name = "roles",
-            description = {"List etcd roles and their permissions", NEEDS_ROOT},
+            description = {"List etcd roles and their permissions", ROOT_ROLE_NOTE},
             footer = {"  etcd-agentctl roles", "  etcd-agentctl roles -o json"})
     static final class RolesCommand implements Subcommand {
 
         @Override
-        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandFailure {
+        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
             return ctl.print(ctl.agent().roles(), RolesCommand::lines);
         }
 
@@ -65,23 +65,23 @@ final class AuthCommands {
                     table.row(role.name(), "-");
                 }
                 for (PermissionView permission : role.permissions()) {
-                    table.row(role.name(), permission.access(), keys(permission));
+                    table.row(role.name(), permission.access(), formatKeyRange(permission));
                 }
             }
             return table.lines();
         }
 
-        private static String keys(PermissionView permission) {
+        private static String formatKeyRange(PermissionView permission) {
             byte[] from = Base64.getDecoder().decode(permission.key());
             byte[] end = Base64.getDecoder().decode(permission.rangeEnd());
-            String first = KeyFormat.text(from);
+            String startKey = KeyFormat.text(from);
             if (end.length == 0) {
-                return first;
+                return startKey;
             }
             if (end.length == 1 && end[0] == 0) {
-                return Arrays.equals(from, end) ? "all keys" : "from " + first + " on";
+                return Arrays.equals(from, end) ? "all keys" : "from " + startKey + " on";
             }
-            return isPrefix(from, end) ? first + "*" : "from " + first + " up to " + KeyFormat.text(end);
+            return isPrefix(from, end) ? startKey + "*" : "from " + startKey + " up to " + KeyFormat.text(end);
         }
 
         /** Whether the range has exactly the keys that begin with {@code from}. */

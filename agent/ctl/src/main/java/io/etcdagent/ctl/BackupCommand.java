@@ -2,7 +2,7 @@ package io.etcdagent.ctl;
 
 import static io.etcdagent.ctl.terminal.Text.duration;
 
-import io.etcdagent.ctl.terminal.Colour;
+import io.etcdagent.ctl.terminal.Color;
 import io.etcdagent.ctl.terminal.Table;
 import io.etcdagent.protocol.BackupRequest;
 import io.etcdagent.protocol.BackupsView;
@@ -31,7 +31,7 @@ import picocli.CommandLine.Command;
         footer = {"  etcd-agentctl backup", "  etcd-agentctl backup now"})
 class BackupCommand implements Subcommand {
 
-    private static final long LOOK_AGAIN_MILLIS = 500;
+    private static final long POLL_INTERVAL_MILLIS = 500;
 
     static CommandLine commandLine() {
         return new CommandLine(new BackupCommand())
@@ -41,7 +41,7 @@ class BackupCommand implements Subcommand {
     }
 
     @Override
-    public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandFailure {
+    public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
         return ctl.print(ctl.agent().backups(), BackupCommand::lines);
     }
 
@@ -68,18 +68,18 @@ class BackupCommand implements Subcommand {
             }
             lines.addAll(table.lines());
         }
-        String trouble = view.error();
-        if (trouble != null) {
-            lines.add(Colour.WARN.of("warning: ") + trouble);
+        String lastError = view.error();
+        if (lastError != null) {
+            lines.add(Color.YELLOW.apply("warning: ") + lastError);
         }
         return lines;
     }
 
-    private static String newest(@Nullable LatestBackup newest) {
-        return newest == null
-                ? Colour.WARN.of("no backup of the cluster is known")
-                : "newest backup of the cluster: " + newest.file() + " on " + newest.host() + ", "
-                        + duration(Duration.ofSeconds(newest.ageSeconds())) + " old";
+    private static String newest(@Nullable LatestBackup describeLatest) {
+        return describeLatest == null
+                ? Color.YELLOW.apply("no backup of the cluster is known")
+                : "newest backup of the cluster: " + describeLatest.file() + " on " + describeLatest.host() + ", "
+                        + duration(Duration.ofSeconds(describeLatest.ageSeconds())) + " old";
     }
 
     @Command(
@@ -99,8 +99,8 @@ class BackupCommand implements Subcommand {
     static final class NowCommand implements Subcommand {
 
         @Override
-        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandFailure, InterruptedException {
-            return follow(ctl, new BackupRequest(false));
+        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException, InterruptedException {
+            return runTask(ctl, new BackupRequest(false));
         }
     }
 
@@ -115,39 +115,39 @@ class BackupCommand implements Subcommand {
     static final class VerifyCommand implements Subcommand {
 
         @Override
-        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandFailure, InterruptedException {
-            return follow(ctl, new BackupRequest(true));
+        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException, InterruptedException {
+            return runTask(ctl, new BackupRequest(true));
         }
     }
 
     /** Starts a task and waits for its end, which takes minutes for a large database. */
-    private static ExitCode follow(EtcdAgentCtl ctl, BackupRequest request)
-            throws AgentException, CommandFailure, InterruptedException {
-        BackupTask begun = taskIn(ctl.request(agent -> agent.startBackup(request)));
-        BackupTask now = begun;
-        while (now.state() == OperationState.RUNNING) {
-            TimeUnit.MILLISECONDS.sleep(LOOK_AGAIN_MILLIS);
-            now = taskIn(ctl.agent().backups());
-            if (!now.id().equals(begun.id())) {
-                throw restarted();
+    private static ExitCode runTask(EtcdAgentCtl ctl, BackupRequest request)
+            throws AgentException, CommandException, InterruptedException {
+        BackupTask started = requireTask(ctl.request(agent -> agent.startBackup(request)));
+        BackupTask task = started;
+        while (task.state() == OperationState.RUNNING) {
+            TimeUnit.MILLISECONDS.sleep(POLL_INTERVAL_MILLIS);
+            task = requireTask(ctl.agent().backups());
+            if (!task.id().equals(started.id())) {
+                throw agentRestarted();
             }
         }
-        boolean succeeded = now.state() == OperationState.SUCCEEDED;
-        String outcome = succeeded ? Colour.GOOD.of("succeeded") : Colour.BAD.of("failed");
-        ctl.print(now, done -> List.of(outcome + ": " + done.message()));
-        return succeeded ? ExitCode.DONE : ExitCode.FAILED;
+        boolean succeeded = task.state() == OperationState.SUCCEEDED;
+        String outcome = succeeded ? Color.GREEN.apply("succeeded") : Color.RED.apply("failed");
+        ctl.print(task, result -> List.of(outcome + ": " + result.message()));
+        return succeeded ? ExitCode.OK : ExitCode.FAILED;
     }
 
-    private static BackupTask taskIn(BackupsView view) throws CommandFailure {
+    private static BackupTask requireTask(BackupsView view) throws CommandException {
         BackupTask task = view.task();
         if (task == null) {
-            throw restarted();
+            throw agentRestarted();
         }
         return task;
     }
 
-    private static CommandFailure restarted() {
-        return new CommandFailure(
+    private static CommandException agentRestarted() {
+        return new CommandException(
                 ExitCode.FAILED,
                 "the agent was restarted, and the result is not known; to see the backups: etcd-agentctl backup list");
     }

@@ -1,7 +1,7 @@
 package io.etcdagent.ctl;
 
-import static io.etcdagent.ctl.CommandFailure.usage;
-import static io.etcdagent.ctl.EtcdAgentCtl.IDLE;
+import static io.etcdagent.ctl.CommandException.usage;
+import static io.etcdagent.ctl.EtcdAgentCtl.IDLE_TIMEOUT;
 
 import io.etcdagent.ctl.terminal.KeyFormat;
 import io.etcdagent.protocol.client.AgentException;
@@ -41,11 +41,12 @@ final class DataCommands {
         private final ConsistencyOption consistency = new ConsistencyOption();
 
         @Override
-        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandFailure {
-            byte[] begin = prefix.bytes();
-            DataQuery all = consistency.of(revision.of(DataQuery.all().prefix(begin)));
-            DataQuery query = keysOnly ? all.keysOnly() : all;
-            return new KeyPrinter(ctl).keys(KeySource.ofAgent(ctl.agent().keys(query, IDLE)), begin);
+        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
+            byte[] prefixBytes = prefix.bytes();
+            DataQuery baseQuery =
+                    consistency.applyTo(revision.applyTo(DataQuery.all().prefix(prefixBytes)));
+            DataQuery query = keysOnly ? baseQuery.keysOnly() : baseQuery;
+            return new KeyPrinter(ctl).keys(KeySource.fromAgent(ctl.agent().keys(query, IDLE_TIMEOUT)), prefixBytes);
         }
     }
 
@@ -73,12 +74,12 @@ final class DataCommands {
         private final ConsistencyOption consistency = new ConsistencyOption();
 
         @Override
-        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandFailure {
-            value.check(ctl);
+        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
+            value.validate(ctl);
             byte[] name = key.bytes();
-            DataQuery query = consistency.of(revision.of(DataQuery.all()));
-            KeySource found = KeySource.ofAgent(ctl.agent().key(name, query, IDLE));
-            return new KeyPrinter(ctl).key(found, name, "", value);
+            DataQuery query = consistency.applyTo(revision.applyTo(DataQuery.all()));
+            KeySource source = KeySource.fromAgent(ctl.agent().key(name, query, IDLE_TIMEOUT));
+            return new KeyPrinter(ctl).key(source, name, "", value);
         }
     }
 
@@ -106,11 +107,14 @@ final class DataCommands {
         private final ConsistencyOption consistency = new ConsistencyOption();
 
         @Override
-        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandFailure {
-            byte[] begin = prefix.bytes();
-            DataQuery query = DataQuery.all().prefix(begin).depth(depth.levels());
+        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
+            byte[] prefixBytes = prefix.bytes();
+            DataQuery query = DataQuery.all().prefix(prefixBytes).depth(depth.levels());
             return new KeyPrinter(ctl)
-                    .tables(KeySource.ofAgent(ctl.agent().tables(consistency.of(revision.of(query)), IDLE)), begin);
+                    .tables(
+                            KeySource.fromAgent(
+                                    ctl.agent().tables(consistency.applyTo(revision.applyTo(query)), IDLE_TIMEOUT)),
+                            prefixBytes);
         }
     }
 
@@ -124,9 +128,9 @@ final class DataCommands {
         private final ConsistencyOption consistency = new ConsistencyOption();
 
         @Override
-        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandFailure {
-            DataQuery query = consistency.of(DataQuery.all());
-            return new KeyPrinter(ctl).leases(KeySource.ofAgent(ctl.agent().leases(query, IDLE)));
+        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
+            DataQuery query = consistency.applyTo(DataQuery.all());
+            return new KeyPrinter(ctl).leases(KeySource.fromAgent(ctl.agent().leases(query, IDLE_TIMEOUT)));
         }
     }
 
@@ -139,8 +143,8 @@ final class DataCommands {
                 description = "Only keys with this prefix (default: all)")
         private String prefix = "";
 
-        byte[] bytes() throws CommandFailure {
-            return typed(prefix);
+        byte[] bytes() throws CommandException {
+            return parseKey(prefix);
         }
     }
 
@@ -149,16 +153,16 @@ final class DataCommands {
         @Parameters(paramLabel = "KEY", description = "The key to show")
         private String key = "";
 
-        byte[] bytes() throws CommandFailure {
+        byte[] bytes() throws CommandException {
             if (key.isEmpty()) {
                 throw usage("KEY must not be empty");
             }
-            return typed(key);
+            return parseKey(key);
         }
     }
 
     /** Returns the bytes of a key or prefix that was typed. Bytes that are not text are typed as they are printed. */
-    static byte[] typed(String text) throws CommandFailure {
+    static byte[] parseKey(String text) throws CommandException {
         try {
             return KeyFormat.bytes(text);
         } catch (IllegalArgumentException e) {
@@ -168,7 +172,7 @@ final class DataCommands {
 
     static final class DepthOption {
 
-        private static final int MOST = 32;
+        private static final int MAX_DEPTH = 32;
 
         @Option(
                 names = "--depth",
@@ -177,9 +181,9 @@ final class DataCommands {
                 description = "How many levels of prefixes to show (default: 2)")
         private int depth = 2;
 
-        int levels() throws CommandFailure {
-            if (depth < 0 || depth > MOST) {
-                throw usage("--depth must be from 0 to " + MOST);
+        int levels() throws CommandException {
+            if (depth < 0 || depth > MAX_DEPTH) {
+                throw usage("--depth must be from 0 to " + MAX_DEPTH);
             }
             return depth;
         }
@@ -194,23 +198,23 @@ final class DataCommands {
         private @Nullable Long revision;
 
         /** Empty for the newest revision. */
-        OptionalLong wanted() throws CommandFailure {
+        OptionalLong requested() throws CommandException {
             if (revision != null && revision < 1) {
                 throw usage("--rev must be 1 or more");
             }
             return revision == null ? OptionalLong.empty() : OptionalLong.of(revision);
         }
 
-        private DataQuery of(DataQuery query) throws CommandFailure {
-            OptionalLong wanted = wanted();
-            return wanted.isPresent() ? query.revision(wanted.getAsLong()) : query;
+        private DataQuery applyTo(DataQuery query) throws CommandException {
+            OptionalLong requested = requested();
+            return requested.isPresent() ? query.revision(requested.getAsLong()) : query;
         }
     }
 
     /** The consistency of a read, with the letters of {@code etcdctl --consistency}. */
     static final class ConsistencyOption {
 
-        enum Level {
+        enum ConsistencyLevel {
             /** Linearizable: what the quorum has agreed on. */
             L,
             /** Serializable: what one member has. */
@@ -227,10 +231,10 @@ final class DataCommands {
                 paramLabel = "l|s",
                 defaultValue = "l",
                 description = "l (linearizable, default) needs a quorum; s (serializable) does not, but may be stale")
-        private Level level = Level.L;
+        private ConsistencyLevel level = ConsistencyLevel.L;
 
-        private DataQuery of(DataQuery query) {
-            return level == Level.S ? query.stale() : query;
+        private DataQuery applyTo(DataQuery query) {
+            return level == ConsistencyLevel.S ? query.stale() : query;
         }
     }
 
@@ -243,11 +247,11 @@ final class DataCommands {
         @Option(names = "--raw", description = "Print only the value, unchanged; refused on a terminal")
         boolean raw;
 
-        void check(EtcdAgentCtl ctl) throws CommandFailure {
-            if (raw && ctl.json()) {
+        void validate(EtcdAgentCtl ctl) throws CommandException {
+            if (raw && ctl.isJson()) {
                 throw usage("--raw cannot be used with -o json, which prints base64");
             }
-            if (raw && ctl.terminal().shows()) {
+            if (raw && ctl.terminal().tty()) {
                 throw usage("--raw does not print to a terminal; redirect it to a file or a program");
             }
         }

@@ -1,8 +1,8 @@
 package io.etcdagent.ctl;
 
-import static io.etcdagent.ctl.CommandFailure.usage;
+import static io.etcdagent.ctl.CommandException.usage;
 
-import io.etcdagent.ctl.terminal.Colour;
+import io.etcdagent.ctl.terminal.Color;
 import io.etcdagent.ctl.terminal.KeyFormat;
 import io.etcdagent.ctl.terminal.Table;
 import io.etcdagent.datadir.Corruption;
@@ -62,12 +62,12 @@ import picocli.CommandLine.ScopeType;
 final class DbCommand {
 
     /** How much memory prefixes may take before the smallest are combined. It is enough for tens of thousands. */
-    private static final long PREFIXES = 4 << 20;
+    private static final long MAX_PREFIX_MEMORY_BYTES = 4 << 20;
 
     /** How many keys to name whose old revisions take the most space. */
-    private static final int KEYS_NAMED = 3;
+    private static final int MAX_KEYS_SHOWN = 3;
 
-    private static final String NOT_HERE = "not in this file";
+    private static final String NOT_RECORDED = "not in this file";
 
     @Option(
             names = "--file",
@@ -105,11 +105,11 @@ final class DbCommand {
         private final DataCommands.RevisionOption revision = new DataCommands.RevisionOption();
 
         @Override
-        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandFailure {
-            byte[] begin = prefix.bytes();
-            OptionalLong wanted = revision.wanted();
-            PrefixSizes sizes = new PrefixSizes(begin, depth.levels(), PREFIXES);
-            return read(ctl, store -> store.keys(wanted, begin), (read, corruptions) -> {
+        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
+            byte[] prefixBytes = prefix.bytes();
+            OptionalLong requestedRevision = revision.requested();
+            PrefixSizes sizes = new PrefixSizes(prefixBytes, depth.levels(), MAX_PREFIX_MEMORY_BYTES);
+            return read(ctl, store -> store.keys(requestedRevision, prefixBytes), (read, corruptions) -> {
                 for (KeyStore.Key key : read.keys()) {
                     if (!key.deleted()) {
                         sizes.add(key.name(), (long) key.name().length + key.valueSize(), key.modRevision());
@@ -117,9 +117,11 @@ final class DbCommand {
                 }
                 List<PrefixSizes.Size> tables = sizes.finish();
                 ExitCode code = new KeyPrinter(ctl)
-                        .tables(source(read.revision(), tables.stream().map(DbCommand::table), corruptions), begin);
-                if (!ctl.json()) {
-                    oldRevisions(read, tables.get(0).bytes()).forEach(ctl.terminal()::note);
+                        .tables(
+                                toKeySource(read.revision(), tables.stream().map(DbCommand::table), corruptions),
+                                prefixBytes);
+                if (!ctl.isJson()) {
+                    describeOldRevisions(read, tables.get(0).bytes()).forEach(ctl.terminal()::printError);
                 }
                 return code;
             });
@@ -129,20 +131,21 @@ final class DbCommand {
          * Explains a file that is large although it has little data: old revisions take more space than the present
          * values. Names the keys with the most; empty if this is not the case.
          */
-        private static List<String> oldRevisions(KeyStore.Keys read, long now) {
+        private static List<String> describeOldRevisions(KeyStore.Keys read, long currentBytes) {
             long bytes =
                     read.keys().stream().mapToLong(KeyStore.Key::olderBytes).sum();
-            if (bytes <= now) {
+            if (bytes <= currentBytes) {
                 return List.of();
             }
-            String most = read.keys().stream()
+            String largestKeys = read.keys().stream()
                     .sorted(Comparator.comparingLong(KeyStore.Key::olderBytes).reversed())
-                    .limit(KEYS_NAMED)
+                    .limit(MAX_KEYS_SHOWN)
                     .filter(key -> key.olderBytes() > 0)
                     .map(key -> KeyFormat.text(key.name()) + " (" + FileSize.format(key.olderBytes()) + ")")
                     .collect(Collectors.joining(", "));
             return List.of(
-                    "old revisions of these keys take another " + FileSize.format(bytes) + ", most of it: " + most,
+                    "old revisions of these keys take another " + FileSize.format(bytes) + ", most of it: "
+                            + largestKeys,
                     "  to free it: etcdctl compact " + read.revision()
                             + " (or less, if clients still read older ones), then etcd-agentctl defragment --cluster");
         }
@@ -161,13 +164,13 @@ final class DbCommand {
         private final DataCommands.RevisionOption revision = new DataCommands.RevisionOption();
 
         @Override
-        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandFailure {
-            byte[] begin = prefix.bytes();
-            OptionalLong wanted = revision.wanted();
-            return read(ctl, store -> store.keys(wanted, begin), (read, corruptions) -> {
+        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
+            byte[] prefixBytes = prefix.bytes();
+            OptionalLong requestedRevision = revision.requested();
+            return read(ctl, store -> store.keys(requestedRevision, prefixBytes), (read, corruptions) -> {
                 Stream<InspectLine> keys =
                         read.keys().stream().filter(key -> !key.deleted()).map(DbCommand::key);
-                return new KeyPrinter(ctl).keys(source(read.revision(), keys, corruptions), begin);
+                return new KeyPrinter(ctl).keys(toKeySource(read.revision(), keys, corruptions), prefixBytes);
             });
         }
     }
@@ -191,21 +194,22 @@ final class DbCommand {
         private final DataCommands.RevisionOption revision = new DataCommands.RevisionOption();
 
         @Override
-        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandFailure {
-            value.check(ctl);
+        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
+            value.validate(ctl);
             byte[] name = key.bytes();
-            OptionalLong wanted = revision.wanted();
-            return read(ctl, store -> store.history(wanted, name, history), (read, corruptions) -> {
+            OptionalLong requestedRevision = revision.requested();
+            return read(ctl, store -> store.history(requestedRevision, name, history), (read, corruptions) -> {
                 List<Change> changes = read.changes();
                 Stream<InspectLine> lines = history
-                        ? changes.stream().map(change -> InspectLine.of(event(change)))
+                        ? changes.stream().map(change -> InspectLine.of(toEventView(change)))
                         : changes.stream()
                                 .filter(change -> !change.deleted())
                                 .map(change -> InspectLine.of(view(change)));
                 String otherwise = changes.isEmpty()
                         ? ""
                         : "; it was deleted at revision " + changes.get(0).revision() + ", see --history";
-                return new KeyPrinter(ctl).key(source(read.revision(), lines, corruptions), name, otherwise, value);
+                return new KeyPrinter(ctl)
+                        .key(toKeySource(read.revision(), lines, corruptions), name, otherwise, value);
             });
         }
     }
@@ -217,10 +221,10 @@ final class DbCommand {
     final class DbLeasesCommand implements Subcommand {
 
         @Override
-        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandFailure {
+        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
             return read(ctl, KeyStore::leases, (read, corruptions) -> {
                 Stream<InspectLine> leases = read.leases().stream().map(DbCommand::lease);
-                return new KeyPrinter(ctl).leases(source(read.revision(), leases, corruptions));
+                return new KeyPrinter(ctl).leases(toKeySource(read.revision(), leases, corruptions));
             });
         }
     }
@@ -232,7 +236,7 @@ final class DbCommand {
     final class DbMembersCommand implements Subcommand {
 
         @Override
-        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandFailure {
+        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
             return read(ctl, KeyStore::members, (members, corruptions) -> ctl.print(members, DbMembersCommand::lines));
         }
 
@@ -261,7 +265,7 @@ final class DbCommand {
     final class DbMetaCommand implements Subcommand {
 
         @Override
-        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandFailure {
+        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
             return read(ctl, KeyStore::info, (info, corruptions) -> ctl.print(info, DbMetaCommand::lines));
         }
 
@@ -275,10 +279,10 @@ final class DbCommand {
                     + (info.compactionFinished() ? "" : ", not finished yet"));
             lines.add("  raft index      "
                     + (info.consistentIndex().isEmpty()
-                            ? NOT_HERE
+                            ? NOT_RECORDED
                             : Long.toUnsignedString(info.consistentIndex().getAsLong()))
                     + (info.term().isEmpty() ? "" : " of term " + info.term().getAsLong()));
-            lines.add("  cluster version " + info.clusterVersion().orElse(NOT_HERE)
+            lines.add("  cluster version " + info.clusterVersion().orElse(NOT_RECORDED)
                     + info.storageVersion()
                             .map(version -> ", storage version " + version)
                             .orElse(""));
@@ -303,10 +307,10 @@ final class DbCommand {
     final class DbCheckCommand implements Subcommand {
 
         @Override
-        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandFailure {
+        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
             return read(ctl, KeyStore::check, (result, corruptions) -> {
                 ctl.print(result, DbCheckCommand::lines);
-                return result.sound() ? ExitCode.DONE : ExitCode.FAILED;
+                return result.sound() ? ExitCode.OK : ExitCode.FAILED;
             });
         }
 
@@ -314,13 +318,13 @@ final class DbCommand {
             String pages = result.usedPages() + " pages in use, " + result.freePages() + " free; " + result.buckets()
                     + " buckets, " + result.entries() + " entries";
             if (result.sound()) {
-                return List.of(result.file() + Colour.GOOD.of(" is sound")
+                return List.of(result.file() + Color.GREEN.apply(" is sound")
                         + (result.checksumFits().isEmpty() ? "" : ", and its checksum matches") + ": " + pages);
             }
             List<String> lines = new ArrayList<>();
-            lines.add(result.file() + Colour.BAD.of(" is damaged") + " in " + result.damageCount()
+            lines.add(result.file() + Color.RED.apply(" is damaged") + " in " + result.damageCount()
                     + (result.damageCount() == 1 ? " place" : " places") + "; readable: " + pages);
-            lines.addAll(places(result.damages(), result.damageCount()));
+            lines.addAll(formatCorruptions(result.damages(), result.damageCount()));
             lines.add(
                     "  if this is a member's file, do not start its etcd; to replace the member: etcd-agentctl recover"
                             + " --dry-run");
@@ -331,27 +335,27 @@ final class DbCommand {
     }
 
     @FunctionalInterface
-    private interface Show<T> {
+    private interface ResultPrinter<T> {
         /** @param corruptions the damaged parts, which are missing in {@code read} */
-        ExitCode show(T read, Corruptions corruptions) throws AgentException, CommandFailure;
+        ExitCode show(T read, Corruptions corruptions) throws AgentException, CommandException;
     }
 
-    private <T> ExitCode read(EtcdAgentCtl ctl, KeyStore.Reading<T> reading, Show<T> show)
-            throws AgentException, CommandFailure {
-        ctl.agentOptions.refuseAnotherHost();
+    private <T> ExitCode read(EtcdAgentCtl ctl, KeyStore.Reading<T> reader, ResultPrinter<T> show)
+            throws AgentException, CommandException {
+        ctl.agentOptions.requireLocalHost();
         if (!Files.isRegularFile(file) && Files.exists(file)) {
             throw usage(file + " is not a file; the database file is member/snap/db in etcd's data directory");
         }
         KeyStore.Result<T> result;
         try {
-            result = KeyStore.read(file, reading);
+            result = KeyStore.read(file, reader);
         } catch (NoSuchFileException e) {
             throw usage("there is no file " + e.getFile());
         } catch (AccessDeniedException e) {
-            throw new CommandFailure(
+            throw new CommandException(
                     ExitCode.FAILED, "no permission to read " + e.getFile() + "; run this as root or as etcd's user");
         } catch (IOException | CorruptionException e) {
-            throw new CommandFailure(ExitCode.FAILED, String.valueOf(e.getMessage()));
+            throw new CommandException(ExitCode.FAILED, String.valueOf(e.getMessage()));
         }
         ExitCode code = show.show(result.value(), result.corruptions());
         Corruptions corruptions = result.corruptions();
@@ -359,24 +363,24 @@ final class DbCommand {
             return code;
         }
         String name = file.toString();
-        ctl.terminal().note("etcd-agentctl: " + name + " is damaged, and the output is incomplete:");
-        places(corruptions.first(), corruptions.count()).forEach(ctl.terminal()::note);
-        ctl.terminal().note("  to see all damage: etcd-agentctl db check --file " + name);
+        ctl.terminal().printError("etcd-agentctl: " + name + " is damaged, and the output is incomplete:");
+        formatCorruptions(corruptions.first(), corruptions.count()).forEach(ctl.terminal()::printError);
+        ctl.terminal().printError("  to see all damage: etcd-agentctl db check --file " + name);
         return ExitCode.FAILED;
     }
 
     /** A line for each of the first damaged places, and the number of the others. */
-    private static List<String> places(List<Corruption> first, long count) {
+    private static List<String> formatCorruptions(List<Corruption> first, long count) {
         List<String> lines = new ArrayList<>();
-        first.forEach(damage -> lines.add("  byte " + damage.offset() + ": " + damage.problem()));
+        first.forEach(corruption -> lines.add("  byte " + corruption.offset() + ": " + corruption.problem()));
         if (count > first.size()) {
             lines.add("  and " + (count - first.size()) + " more");
         }
         return lines;
     }
 
-    private KeySource source(long revision, Stream<InspectLine> lines, Corruptions corruptions) {
-        Optional<Problem> damage = corruptions.first().stream()
+    private KeySource toKeySource(long revision, Stream<InspectLine> lines, Corruptions corruptions) {
+        Optional<Problem> corruption = corruptions.first().stream()
                 .findFirst()
                 .map(first -> new Problem(
                         "/problems/damaged-file",
@@ -384,10 +388,10 @@ final class DbCommand {
                         500,
                         first + (corruptions.count() == 1 ? "" : "; and " + (corruptions.count() - 1) + " more"),
                         null));
-        return KeySource.ofFile(revision, inUse(), lines, damage);
+        return KeySource.fromFile(revision, isInUse(), lines, corruption);
     }
 
-    private boolean inUse() {
+    private boolean isInUse() {
         return LockTable.ofKernel().holds(file);
     }
 
@@ -407,12 +411,12 @@ final class DbCommand {
                 key.createRevision(),
                 key.modRevision(),
                 key.version(),
-                leaseOf(key.lease()),
+                formatLeaseId(key.lease()),
                 (long) key.valueSize(),
                 null));
     }
 
-    private static EventView event(Change change) {
+    private static EventView toEventView(Change change) {
         return change.deleted()
                 ? new EventView(
                         EventKind.DELETE,
@@ -426,7 +430,7 @@ final class DbCommand {
                 change.createRevision(),
                 change.modRevision(),
                 change.version(),
-                leaseOf(change.lease()),
+                formatLeaseId(change.lease()),
                 (long) change.value().size(),
                 base64(change.value().toByteArray()));
     }
@@ -436,7 +440,7 @@ final class DbCommand {
         return InspectLine.of(new LeaseView(HexFormat.of().toHexDigits(lease.id()), lease.ttl(), null, keys, null));
     }
 
-    private static @Nullable String leaseOf(long id) {
+    private static @Nullable String formatLeaseId(long id) {
         return id == 0 ? null : HexFormat.of().toHexDigits(id);
     }
 

@@ -2,7 +2,7 @@ package io.etcdagent.ctl;
 
 import static io.etcdagent.ctl.terminal.Text.member;
 
-import io.etcdagent.ctl.terminal.Colour;
+import io.etcdagent.ctl.terminal.Color;
 import io.etcdagent.protocol.DiagnosisReport;
 import io.etcdagent.protocol.DiagnosisReport.FindingView;
 import io.etcdagent.protocol.DiagnosisReport.RuledOutView;
@@ -21,37 +21,37 @@ import picocli.CommandLine.Command;
 final class DiagnoseCommand implements Subcommand {
 
     @Override
-    public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandFailure {
+    public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
         DiagnosisReport report = ctl.agent().diagnosis();
         ctl.print(report, DiagnoseCommand::lines);
-        return report.healthy() && report.findings().isEmpty() ? ExitCode.DONE : ExitCode.FAILED;
+        return report.healthy() && report.findings().isEmpty() ? ExitCode.OK : ExitCode.FAILED;
     }
 
     private static List<String> lines(DiagnosisReport report) {
         List<String> lines = new ArrayList<>();
         List<FindingView> findings = report.findings();
         if (findings.isEmpty()) {
-            String who = member(report.memberName(), report.memberId()) + " on " + report.host();
+            String subject = member(report.memberName(), report.memberId()) + " on " + report.host();
             lines.add(
                     report.healthy()
-                            ? Colour.GOOD.of("nothing is wrong with " + who)
-                            : Colour.BAD.of("something is wrong with " + who + ", but the cause is unknown"));
+                            ? Color.GREEN.apply("nothing is wrong with " + subject)
+                            : Color.RED.apply("something is wrong with " + subject + ", but the cause is unknown"));
             lines.add("  " + report.summary());
         }
         for (int i = 0; i < findings.size(); i++) {
             if (i > 0) {
                 lines.add("");
             }
-            add(findings.get(i), i == 0 ? Colour.BAD.of("PROBLEM") : Colour.WARN.of("also"), lines);
+            addFinding(findings.get(i), i == 0 ? Color.RED.apply("PROBLEM") : Color.YELLOW.apply("also"), lines);
         }
         for (RuledOutView ruledOut : report.ruledOut()) {
             lines.add("");
-            lines.add(Colour.FAINT.of("ruled out: ") + ruledOut.id() + ". " + ruledOut.reason());
+            lines.add(Color.FAINT.apply("ruled out: ") + ruledOut.id() + ". " + ruledOut.reason());
             lines.add("  log line:   " + ruledOut.line());
         }
-        for (String unseen : report.skippedChecks()) {
+        for (String unavailable : report.skippedChecks()) {
             lines.add("");
-            lines.add(Colour.WARN.of("could not be checked: ") + unseen);
+            lines.add(Color.YELLOW.apply("could not be checked: ") + unavailable);
         }
         if (!report.healthy() && findings.isEmpty()) {
             lines.add("");
@@ -61,8 +61,8 @@ final class DiagnoseCommand implements Subcommand {
         return lines;
     }
 
-    private static void add(FindingView finding, String mark, List<String> lines) {
-        lines.add(mark + ' ' + finding.id() + ": " + finding.diagnosis());
+    private static void addFinding(FindingView finding, String label, List<String> lines) {
+        lines.add(label + ' ' + finding.id() + ": " + finding.diagnosis());
         String evidence = finding.evidence();
         if (evidence != null) {
             lines.add("  log line:   " + evidence);

@@ -28,7 +28,7 @@ import picocli.CommandLine.ScopeType;
         name = "etcd-agentctl",
         scope = ScopeType.INHERIT,
         mixinStandardHelpOptions = true,
-        versionProvider = EtcdAgentCtl.Version.class,
+        versionProvider = EtcdAgentCtl.VersionProvider.class,
         abbreviateSynopsis = true,
         sortOptions = false,
         synopsisSubcommandLabel = "COMMAND",
@@ -40,10 +40,10 @@ import picocli.CommandLine.ScopeType;
 final class EtcdAgentCtl {
 
     /** How long an agent may send nothing. It sends at least an empty line every fifteen seconds. */
-    static final Duration IDLE = Duration.ofSeconds(60);
+    static final Duration IDLE_TIMEOUT = Duration.ofSeconds(60);
 
     private static final int CONFLICT = 409;
-    private static final long SOON = TimeUnit.MILLISECONDS.toNanos(200);
+    private static final long FLUSH_INTERVAL_NANOS = TimeUnit.MILLISECONDS.toNanos(200);
 
     @Mixin
     final AgentOptions agentOptions = new AgentOptions();
@@ -54,7 +54,7 @@ final class EtcdAgentCtl {
             paramLabel = "FORMAT",
             defaultValue = "table",
             description = "table (default), json, or classic (see health --help)")
-    Format format = Format.TABLE;
+    OutputFormat format = OutputFormat.TABLE;
 
     @Option(
             names = "--timeout",
@@ -65,30 +65,30 @@ final class EtcdAgentCtl {
     private Duration timeout = Duration.ofSeconds(10);
 
     private final Terminal terminal;
-    private final Path usualSocket;
+    private final Path defaultSocket;
     private final InstantSource clock;
 
     /** Created when a command first needs it. Help and the commands that read files do not. */
     private @Nullable AgentClient agent;
 
     /** The operator's command line; null until it is parsed. */
-    private @Nullable ParseResult parsed;
+    private @Nullable ParseResult parseResult;
 
-    private long flushed = System.nanoTime();
+    private long lastFlushNanos = System.nanoTime();
 
     /**
      * The options get their values only when the command line is parsed.
      *
-     * @param usualSocket the socket of the agent on this host
+     * @param defaultSocket the socket of the agent on this host
      * @param clock only for times that are shown to people
      */
-    EtcdAgentCtl(Terminal terminal, Path usualSocket, InstantSource clock) {
+    EtcdAgentCtl(Terminal terminal, Path defaultSocket, InstantSource clock) {
         this.terminal = terminal;
-        this.usualSocket = usualSocket;
+        this.defaultSocket = defaultSocket;
         this.clock = clock;
     }
 
-    enum Format {
+    enum OutputFormat {
         TABLE,
         /** For programs: the API's own JSON. */
         JSON,
@@ -102,7 +102,7 @@ final class EtcdAgentCtl {
     }
 
     /** The version that the jar's manifest names. */
-    static final class Version implements IVersionProvider {
+    static final class VersionProvider implements IVersionProvider {
 
         @Override
         public String[] getVersion() {
@@ -112,77 +112,77 @@ final class EtcdAgentCtl {
     }
 
     /** The agent that the options name; by default that of this host. */
-    AgentClient agent() throws CommandFailure {
+    AgentClient agent() throws CommandException {
         if (agent == null) {
-            agent = new AgentClient(agentOptions.transport(usualSocket), timeout);
+            agent = new AgentClient(agentOptions.transport(defaultSocket), timeout);
         }
         return agent;
     }
 
     @FunctionalInterface
-    interface Request<T> {
-        T to(AgentClient agent) throws AgentException;
+    interface AgentCall<T> {
+        T call(AgentClient agent) throws AgentException;
     }
 
     /**
      * Asks the agent to do something.
      *
-     * @throws CommandFailure if the agent refuses because something else is in the way. A refusal by gates stays an
+     * @throws CommandException if the agent refuses because something else is in the way. A refusal by gates stays an
      *     {@link AgentProblemException}, so that {@link Main} can list them
      */
-    <T> T request(Request<T> request) throws AgentException, CommandFailure {
+    <T> T request(AgentCall<T> request) throws AgentException, CommandException {
         try {
-            return request.to(agent());
+            return request.call(agent());
         } catch (AgentProblemException problem) {
             if (problem.problem().status() == CONFLICT && problem.gates().isEmpty()) {
-                throw new CommandFailure(ExitCode.REFUSED, String.valueOf(problem.getMessage()));
+                throw new CommandException(ExitCode.REFUSED, String.valueOf(problem.getMessage()));
             }
             throw problem;
         }
     }
 
-    void setParsed(ParseResult parsed) {
-        this.parsed = parsed;
+    void setParseResult(ParseResult parseResult) {
+        this.parseResult = parseResult;
     }
 
     /** The operator's command with the options that get it past these gates; empty unless there are such options. */
-    Optional<FollowUpCommand> commandPast(List<GateView> gates) {
-        return parsed == null ? Optional.empty() : FollowUpCommand.past(gates, parsed);
+    Optional<FollowUpCommand> retryCommand(List<GateView> gates) {
+        return parseResult == null ? Optional.empty() : FollowUpCommand.forRetry(gates, parseResult);
     }
 
     /** The last line of a refusal, if repeating the command with more options would get past all failed gates. */
     Optional<String> retryHint(List<GateView> gates) {
         return gates.stream().allMatch(GateView::passed)
                 ? Optional.empty()
-                : commandPast(gates).map(command -> "to proceed anyway: " + command);
+                : retryCommand(gates).map(command -> "to proceed anyway: " + command);
     }
 
     /** Refuses a command that will ask for confirmation if nobody can answer. */
-    void requireAnswers() throws CommandFailure {
-        if (!terminal.asks()) {
-            throw CommandFailure.usage(
+    void requireInteractive() throws CommandException {
+        if (!terminal.interactive()) {
+            throw CommandException.usage(
                     "there is no terminal to ask for confirmation; add -y to confirm, or --dry-run to see the plan");
         }
     }
 
     /** Prints an answer, as lines for people or as JSON. */
-    <T extends Record> ExitCode print(T answer, Function<T, List<String>> lines) {
-        terminal.print(json() ? Messages.toPrettyJson(answer).lines().toList() : lines.apply(answer));
-        return ExitCode.DONE;
+    <T extends Record> ExitCode print(T response, Function<T, List<String>> lines) {
+        terminal.print(isJson() ? Messages.toPrettyJson(response).lines().toList() : lines.apply(response));
+        return ExitCode.OK;
     }
 
     /** An answer on one line, for programs that read many of them. */
-    String compact(Record answer) {
-        return Messages.toJson(answer);
+    String toJsonLine(Record response) {
+        return Messages.toJson(response);
     }
 
     /**
      * Flushes the output several times a second. Commands that print very many lines call this after each of them.
      *
-     * @throws CommandFailure as {@link #flush} does
+     * @throws CommandException as {@link #flush} does
      */
-    void flushSoon() throws CommandFailure {
-        if (System.nanoTime() - flushed > SOON) {
+    void flushIfDue() throws CommandException {
+        if (System.nanoTime() - lastFlushNanos > FLUSH_INTERVAL_NANOS) {
             flush();
         }
     }
@@ -190,18 +190,18 @@ final class EtcdAgentCtl {
     /**
      * Flushes the output.
      *
-     * @throws CommandFailure if nobody reads the output any more, as after {@code head}, so that the command can stop.
+     * @throws CommandException if nobody reads the output any more, as after {@code head}, so that the command can stop.
      *     {@link Main} reports whether output was lost
      */
-    void flush() throws CommandFailure {
-        flushed = System.nanoTime();
+    void flush() throws CommandException {
+        lastFlushNanos = System.nanoTime();
         if (terminal.out().checkError()) {
-            throw new CommandFailure(ExitCode.DONE, "");
+            throw new CommandException(ExitCode.OK, "");
         }
     }
 
-    boolean json() {
-        return format == Format.JSON;
+    boolean isJson() {
+        return format == OutputFormat.JSON;
     }
 
     Terminal terminal() {

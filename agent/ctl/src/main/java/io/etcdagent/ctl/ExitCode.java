@@ -4,7 +4,7 @@ import io.etcdagent.protocol.Verdict;
 
 /** How a command ended, for scripts. The texts in {@link EtcdAgentCtl}'s help say the same. */
 enum ExitCode {
-    DONE(0),
+    OK(0),
     FAILED(1),
     USAGE(2),
     REFUSED(3),
@@ -24,7 +24,7 @@ enum ExitCode {
 
     static ExitCode of(Verdict verdict) {
         return switch (verdict) {
-            case HEALTHY -> DONE;
+            case HEALTHY -> OK;
             case DEGRADED -> DEGRADED;
             case UNAVAILABLE -> UNAVAILABLE;
         };

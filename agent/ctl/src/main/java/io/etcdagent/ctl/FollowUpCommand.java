@@ -37,9 +37,9 @@ final class FollowUpCommand {
     }
 
     /** Repeats a parsed command line, which must not have positional parameters. */
-    static FollowUpCommand of(ParseResult parsed) {
-        FollowUpCommand result = new FollowUpCommand(leaf(parsed).qualifiedName());
-        for (ParseResult level = parsed; level != null; level = level.subcommand()) {
+    static FollowUpCommand of(ParseResult parseResult) {
+        FollowUpCommand result = new FollowUpCommand(leafCommand(parseResult).qualifiedName());
+        for (ParseResult level = parseResult; level != null; level = level.subcommand()) {
             for (OptionSpec option : level.matchedOptionsSet()) {
                 if (option.arity().max() == 0) {
                     // A flag can be switched off, as in --dry-run=false.
@@ -55,11 +55,12 @@ final class FollowUpCommand {
     }
 
     /** The original command with the options that get it past all failed gates; empty unless there are such options. */
-    static Optional<FollowUpCommand> past(List<GateView> gates, ParseResult parsed) {
-        FollowUpCommand result = of(parsed);
+    static Optional<FollowUpCommand> forRetry(List<GateView> gates, ParseResult parseResult) {
+        FollowUpCommand result = of(parseResult);
         for (GateView gate : gates) {
             RetryOption retry = gate.retryWith();
-            OptionSpec option = retry == null ? null : leaf(parsed).optionsMap().get(retry.option());
+            OptionSpec option =
+                    retry == null ? null : leafCommand(parseResult).optionsMap().get(retry.option());
             if (retry == null || option == null) {
                 if (!gate.passed()) {
                     return Optional.empty();
@@ -67,18 +68,18 @@ final class FollowUpCommand {
                 continue;
             }
             if (!option.isMultiValue()) {
-                result.without(retry.option());
+                result.removeOption(retry.option());
             }
             result.arguments.add(new Argument(retry.option(), retry.value()));
         }
-        if (result.has(RetryOption.OVERRIDE) && !result.has("--reason")) {
+        if (result.hasOption(RetryOption.OVERRIDE) && !result.hasOption("--reason")) {
             result.option("--reason", "TEXT");
         }
         return Optional.of(result);
     }
 
-    private static CommandSpec leaf(ParseResult parsed) {
-        return parsed.hasSubcommand() ? leaf(parsed.subcommand()) : parsed.commandSpec();
+    private static CommandSpec leafCommand(ParseResult parseResult) {
+        return parseResult.hasSubcommand() ? leafCommand(parseResult.subcommand()) : parseResult.commandSpec();
     }
 
     FollowUpCommand flag(String option) {
@@ -94,12 +95,12 @@ final class FollowUpCommand {
         return this;
     }
 
-    FollowUpCommand without(String option) {
+    FollowUpCommand removeOption(String option) {
         arguments.removeIf(argument -> argument.option().equals(option));
         return this;
     }
 
-    private boolean has(String option) {
+    private boolean hasOption(String option) {
         return arguments.stream().anyMatch(argument -> argument.option().equals(option));
     }
 

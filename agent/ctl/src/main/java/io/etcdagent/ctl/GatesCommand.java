@@ -2,7 +2,7 @@ package io.etcdagent.ctl;
 
 import static io.etcdagent.ctl.terminal.Text.member;
 
-import io.etcdagent.ctl.terminal.Colour;
+import io.etcdagent.ctl.terminal.Color;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.GatesReport;
 import io.etcdagent.protocol.client.AgentException;
@@ -21,10 +21,10 @@ import picocli.CommandLine.Command;
 final class GatesCommand implements Subcommand {
 
     @Override
-    public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandFailure {
+    public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
         GatesReport report = ctl.agent().gates();
         ctl.print(report, GatesCommand::lines);
-        return report.passed() ? ExitCode.DONE : ExitCode.REFUSED;
+        return report.passed() ? ExitCode.OK : ExitCode.REFUSED;
     }
 
     private static List<String> lines(GatesReport report) {
@@ -32,8 +32,8 @@ final class GatesCommand implements Subcommand {
         String member = member(report.memberName(), report.memberId());
         lines.add(
                 report.passed()
-                        ? Colour.GOOD.of(member + " can be restarted now")
-                        : Colour.BAD.of(member + " cannot be restarted now"));
+                        ? Color.GREEN.apply(member + " can be restarted now")
+                        : Color.RED.apply(member + " cannot be restarted now"));
         return lines;
     }
 
@@ -43,11 +43,11 @@ final class GatesCommand implements Subcommand {
         for (GateView gate : gates) {
             // An overridden gate is marked as passed, although it did not pass.
             String mark = gate.overridden()
-                    ? Colour.WARN.of("SKIP")
-                    : gate.passed() ? Colour.GOOD.of("ok  ") : Colour.BAD.of("FAIL");
+                    ? Color.YELLOW.apply("SKIP")
+                    : gate.passed() ? Color.GREEN.apply("ok  ") : Color.RED.apply("FAIL");
             String aside =
                     gate.overridden() ? " (overridden)" : gate.hard() || gate.passed() ? "" : " (can be overridden)";
-            lines.add(mark + ' ' + Colour.STRONG.of(gate.name()) + aside + ": " + gate.evidence());
+            lines.add(mark + ' ' + Color.BOLD.apply(gate.name()) + aside + ": " + gate.evidence());
             String remedy = gate.remedy();
             if (remedy != null) {
                 lines.add("     next: " + remedy);

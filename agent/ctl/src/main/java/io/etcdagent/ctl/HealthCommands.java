@@ -2,9 +2,9 @@ package io.etcdagent.ctl;
 
 import static io.etcdagent.ctl.terminal.Text.duration;
 import static io.etcdagent.ctl.terminal.Text.member;
-import static io.etcdagent.ctl.terminal.Text.said;
+import static io.etcdagent.ctl.terminal.Text.prefixed;
 
-import io.etcdagent.ctl.terminal.Colour;
+import io.etcdagent.ctl.terminal.Color;
 import io.etcdagent.ctl.terminal.Table;
 import io.etcdagent.protocol.AgentsView;
 import io.etcdagent.protocol.AgentsView.AgentView;
@@ -38,7 +38,7 @@ import picocli.CommandLine.Option;
 /** The commands that show the state of the cluster, its members and this node. */
 final class HealthCommands {
 
-    private static final double DAY = 86_400;
+    private static final double SECONDS_PER_DAY = 86_400;
 
     private HealthCommands() {}
 
@@ -57,9 +57,9 @@ final class HealthCommands {
         private boolean detail;
 
         @Override
-        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandFailure {
+        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
             HealthReport report = ctl.agent().freshHealth();
-            if (ctl.format == EtcdAgentCtl.Format.CLASSIC) {
+            if (ctl.format == EtcdAgentCtl.OutputFormat.CLASSIC) {
                 ctl.terminal().print(classic(report));
             } else {
                 ctl.print(report, this::lines);
@@ -69,10 +69,10 @@ final class HealthCommands {
 
         private List<String> lines(HealthReport report) {
             List<String> lines = verdicts(report.cluster(), report.node());
-            lines.addAll(onPurpose(report.disruption(), report.rollout()));
+            lines.addAll(maintenance(report.disruption(), report.rollout()));
             lines.add("");
             lines.addAll(members(report.members()));
-            lines.addAll(detail ? allChecks(report.checks()) : warnings(notAmongReasons(report)));
+            lines.addAll(detail ? allChecks(report.checks()) : warnings(unreportedChecks(report)));
             return lines;
         }
     }
@@ -89,14 +89,14 @@ final class HealthCommands {
     static final class MembersCommand implements Subcommand {
 
         @Override
-        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandFailure {
+        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
             return ctl.print(ctl.agent().members(), MembersCommand::lines);
         }
 
         private static List<String> lines(MembersView view) {
             List<String> lines = new ArrayList<>(members(view.members()));
             if (view.stale()) {
-                lines.add(Colour.WARN.of("this list is " + duration(Duration.ofMillis(view.ageMillis()))
+                lines.add(Color.YELLOW.apply("this list is " + duration(Duration.ofMillis(view.ageMillis()))
                         + " old: no member returned a newer one"));
             }
             return lines;
@@ -113,7 +113,7 @@ final class HealthCommands {
     static final class StatusCommand implements Subcommand {
 
         @Override
-        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandFailure {
+        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
             return ctl.print(ctl.agent().node(), StatusCommand::lines);
         }
 
@@ -122,14 +122,14 @@ final class HealthCommands {
             lines.add("agent " + view.node().agentVersion());
             OperationView operation = view.operation();
             if (operation != null) {
-                lines.add("operation " + operation.id() + " (" + OperationCommands.what(operation) + ") is "
+                lines.add("operation " + operation.id() + " (" + OperationCommands.describe(operation) + ") is "
                         + operation.state().wireName() + ", phase "
-                        + operation.phase().wireName() + said(": ", operation.message()));
+                        + operation.phase().wireName() + prefixed(": ", operation.message()));
             }
-            lines.addAll(onPurpose(view.disruption(), view.rollout()));
+            lines.addAll(maintenance(view.disruption(), view.rollout()));
             String coordination = view.coordinationWarning();
             if (coordination != null && !coordination.isEmpty()) {
-                lines.add(Colour.WARN.of("warning: ") + coordination);
+                lines.add(Color.YELLOW.apply("warning: ") + coordination);
             }
             return lines;
         }
@@ -142,7 +142,7 @@ final class HealthCommands {
     static final class AgentsCommand implements Subcommand {
 
         @Override
-        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandFailure {
+        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
             return ctl.print(ctl.agent().agents(), AgentsCommand::lines);
         }
 
@@ -180,17 +180,18 @@ final class HealthCommands {
     }
 
     private static List<String> cluster(ClusterHealth cluster, Set<String> printed) {
-        return verdict("cluster" + said(" ", cluster.id()), cluster.verdict(), cluster.reasons(), printed);
+        return verdict("cluster" + prefixed(" ", cluster.id()), cluster.verdict(), cluster.reasons(), printed);
     }
 
     private static List<String> node(NodeHealth node, Set<String> printed) {
         String id = node.memberId();
-        String who = "member " + member(node.memberName(), id == null ? "unknown ID" : id) + " on " + node.host();
-        List<String> lines = verdict(who, node.verdict(), node.reasons(), printed);
+        String subject = "member " + member(node.memberName(), id == null ? "unknown ID" : id) + " on " + node.host();
+        List<String> lines = verdict(subject, node.verdict(), node.reasons(), printed);
         lines.add(unit(node.unit()));
-        ExternalChange foreign = node.externalChange();
-        if (foreign != null) {
-            lines.add(Colour.WARN.of("note:") + ' ' + foreign.message() + " (seen " + foreign.detectedAt() + ')');
+        ExternalChange externalChange = node.externalChange();
+        if (externalChange != null) {
+            lines.add(Color.YELLOW.apply("note:") + ' ' + externalChange.message() + " (seen "
+                    + externalChange.detectedAt() + ')');
         }
         if (node.verdict() != Verdict.HEALTHY && !node.stale()) {
             lines.add("next, on " + node.host() + ": etcd-agentctl diagnose");
@@ -198,14 +199,14 @@ final class HealthCommands {
         return lines;
     }
 
-    private static List<String> verdict(String what, Verdict verdict, List<String> reasons, Set<String> printed) {
-        Colour colour = switch (verdict) {
-            case HEALTHY -> Colour.GOOD;
-            case DEGRADED -> Colour.WARN;
-            case UNAVAILABLE -> Colour.BAD;
+    private static List<String> verdict(String subject, Verdict verdict, List<String> reasons, Set<String> printed) {
+        Color color = switch (verdict) {
+            case HEALTHY -> Color.GREEN;
+            case DEGRADED -> Color.YELLOW;
+            case UNAVAILABLE -> Color.RED;
         };
         List<String> lines = new ArrayList<>();
-        lines.add(what + " is " + colour.of(verdict.wireName()));
+        lines.add(subject + " is " + color.apply(verdict.wireName()));
         for (String reason : reasons) {
             if (printed.isEmpty()) {
                 // The worst finding belongs in the first line.
@@ -221,13 +222,13 @@ final class HealthCommands {
     private static String unit(UnitView unit) {
         return "unit " + unit.name() + " is " + unit.activeState()
                 + (unit.subState().isEmpty() ? "" : " (" + unit.subState() + ')')
-                + said(" since ", unit.since())
+                + prefixed(" since ", unit.since())
                 + (unit.mainPid() == 0 ? "" : ", pid " + unit.mainPid())
-                + (unit.result().equals("success") ? "" : said(", result ", unit.result()));
+                + (unit.result().equals("success") ? "" : prefixed(", result ", unit.result()));
     }
 
     /** The member that is down on purpose, and the current rollout; empty if there is neither. */
-    private static List<String> onPurpose(@Nullable DisruptionView disruption, @Nullable RolloutView rollout) {
+    private static List<String> maintenance(@Nullable DisruptionView disruption, @Nullable RolloutView rollout) {
         List<String> lines = new ArrayList<>();
         if (disruption != null) {
             lines.addAll(LockCommands.disruption(disruption));
@@ -250,7 +251,7 @@ final class HealthCommands {
             table.row(
                     member.id(),
                     orDash(member.name()),
-                    colour(member.verdict()).of(member.verdict().wireName()),
+                    color(member.verdict()).apply(member.verdict().wireName()),
                     member.leader() ? "leader" : member.learner() ? "learner" : "voter",
                     orDash(member.version()),
                     member.raftIndex() == 0 ? "-" : Long.toUnsignedString(member.raftIndex()),
@@ -263,7 +264,7 @@ final class HealthCommands {
         for (MemberHealth member : members) {
             String error = member.error();
             if (error != null) {
-                lines.add(colour(member.verdict()).of(member(member.name(), member.id())) + ": " + error);
+                lines.add(color(member.verdict()).apply(member(member.name(), member.id())) + ": " + error);
             }
         }
         return lines;
@@ -273,16 +274,16 @@ final class HealthCommands {
         return text.isEmpty() ? "-" : text;
     }
 
-    private static Colour colour(MemberVerdict verdict) {
+    private static Color color(MemberVerdict verdict) {
         return switch (verdict) {
-            case HEALTHY -> Colour.GOOD;
-            case UNSTARTED -> Colour.WARN;
-            case UNHEALTHY, UNREACHABLE, ROLLED_BACK -> Colour.BAD;
+            case HEALTHY -> Color.GREEN;
+            case UNSTARTED -> Color.YELLOW;
+            case UNHEALTHY, UNREACHABLE, ROLLED_BACK -> Color.RED;
         };
     }
 
     /** The checks, without those whose finding is one of the reasons. */
-    private static List<CheckView> notAmongReasons(HealthReport report) {
+    private static List<CheckView> unreportedChecks(HealthReport report) {
         return report.checks().stream()
                 .filter(check -> !report.node().reasons().contains(check.message()))
                 .toList();
@@ -312,42 +313,44 @@ final class HealthCommands {
         for (CheckView check : checks) {
             lines.addAll(check(check));
             Double threshold = check.threshold();
-            String from = threshold == null ? "" : "threshold " + amount(threshold, check.unit()) + ": ";
-            lines.add("      " + Colour.FAINT.of(from + check.rationale()));
+            String from = threshold == null ? "" : "threshold " + formatValue(threshold, check.unit()) + ": ";
+            lines.add("      " + Color.FAINT.apply(from + check.rationale()));
         }
         return lines;
     }
 
     private static List<String> check(CheckView check) {
-        Colour colour = switch (check.state()) {
-            case OK -> Colour.GOOD;
-            case WARNING -> Colour.WARN;
-            case CRITICAL -> Colour.BAD;
-            case UNKNOWN -> Colour.FAINT;
+        Color color = switch (check.state()) {
+            case OK -> Color.GREEN;
+            case WARNING -> Color.YELLOW;
+            case CRITICAL -> Color.RED;
+            case UNKNOWN -> Color.FAINT;
         };
         String found = "  "
-                + colour.of(String.format(Locale.ROOT, "%-8s", check.state().wireName())) + ' '
-                + Colour.STRONG.of(check.id()) + ": " + check.message();
+                + color.apply(String.format(Locale.ROOT, "%-8s", check.state().wireName())) + ' '
+                + Color.BOLD.apply(check.id()) + ": " + check.message();
         String remedy = check.remedy();
         return remedy == null ? List.of(found) : List.of(found, "      next: " + remedy);
     }
 
-    private static String amount(double value, String unit) {
+    private static String formatValue(double value, String unit) {
         return switch (unit) {
-            case "percent" -> number(value) + " %";
-            case "seconds" -> seconds(value);
-            default -> number(value);
+            case "percent" -> formatNumber(value) + " %";
+            case "seconds" -> formatSeconds(value);
+            default -> formatNumber(value);
         };
     }
 
-    private static String seconds(double value) {
+    private static String formatSeconds(double value) {
         if (value < 1) {
-            return number(value * 1000) + " ms";
+            return formatNumber(value * 1000) + " ms";
         }
-        return value < DAY ? duration(Duration.ofMillis(Math.round(value * 1000))) : number(value / DAY) + " d";
+        return value < SECONDS_PER_DAY
+                ? duration(Duration.ofMillis(Math.round(value * 1000)))
+                : formatNumber(value / SECONDS_PER_DAY) + " d";
     }
 
-    private static String number(double value) {
+    private static String formatNumber(double value) {
         return String.format(Locale.ROOT, value == Math.rint(value) ? "%.0f" : "%.1f", value);
     }
 
@@ -362,20 +365,21 @@ final class HealthCommands {
         }
         List<String> lines = new ArrayList<>();
         for (MemberHealth member : report.members()) {
-            String who = "member " + member.id();
+            String subject = "member " + member.id();
             String endpoint = member.endpoint();
             if (endpoint == null) {
-                lines.add(who + " is unreachable: no available published client urls");
+                lines.add(subject + " is unreachable: no available published client urls");
                 continue;
             }
             switch (member.verdict()) {
-                case HEALTHY -> lines.add(who + " is healthy: got healthy result from " + endpoint);
-                case UNHEALTHY, ROLLED_BACK -> lines.add(who + " is unhealthy: got unhealthy result from " + endpoint);
+                case HEALTHY -> lines.add(subject + " is healthy: got healthy result from " + endpoint);
+                case UNHEALTHY, ROLLED_BACK ->
+                    lines.add(subject + " is unhealthy: got unhealthy result from " + endpoint);
                 case UNREACHABLE, UNSTARTED -> {
                     String error = member.error();
-                    lines.add("failed to check the health of " + who + " on " + endpoint + ": "
+                    lines.add("failed to check the health of " + subject + " on " + endpoint + ": "
                             + (error == null ? "no answer" : error));
-                    lines.add(who + " is unreachable: [" + endpoint + "] are all unreachable");
+                    lines.add(subject + " is unreachable: [" + endpoint + "] are all unreachable");
                 }
             }
         }

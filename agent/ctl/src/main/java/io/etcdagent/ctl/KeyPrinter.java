@@ -1,10 +1,10 @@
 package io.etcdagent.ctl;
 
 import static io.etcdagent.ctl.terminal.Text.duration;
-import static io.etcdagent.ctl.terminal.Text.said;
+import static io.etcdagent.ctl.terminal.Text.prefixed;
 
 import io.etcdagent.ctl.DataCommands.ValueOptions;
-import io.etcdagent.ctl.terminal.Colour;
+import io.etcdagent.ctl.terminal.Color;
 import io.etcdagent.ctl.terminal.KeyFormat;
 import io.etcdagent.ctl.terminal.Table;
 import io.etcdagent.ctl.terminal.Terminal;
@@ -30,16 +30,16 @@ import org.jspecify.annotations.Nullable;
 final class KeyPrinter {
 
     /** How many bytes of a value to show, unless all of it was requested. */
-    private static final int VALUE_SHOWN = 512;
+    private static final int MAX_VALUE_BYTES_SHOWN = 512;
 
     /** How many keys of a lease to name. */
-    private static final int LEASE_KEYS_SHOWN = 3;
+    private static final int MAX_LEASE_KEYS_SHOWN = 3;
 
     /** How many leases to list, of those with keys and of the others. Some clients grant one for every write. */
     private static final int MAX_LEASES_SHOWN = 20;
 
-    private static final int[] WIDTHS = {12, 12, 8, 16, 8};
-    private static final String LEASE = "%-16s  %9s  %9s  %s";
+    private static final int[] COLUMN_WIDTHS = {12, 12, 8, 16, 8};
+    private static final String LEASE_ROW_FORMAT = "%-16s  %9s  %9s  %s";
 
     private final EtcdAgentCtl ctl;
     private final Terminal terminal;
@@ -50,11 +50,11 @@ final class KeyPrinter {
     }
 
     /** Prints keys, one on each line. */
-    ExitCode keys(KeySource source, byte[] prefix) throws AgentException, CommandFailure {
-        if (!ctl.json()) {
-            terminal.line(Colour.STRONG.of(row("KEY", "MODIFIED", "CREATED", "VERSION", "LEASE", "SIZE")));
+    ExitCode keys(KeySource source, byte[] prefix) throws AgentException, CommandException {
+        if (!ctl.isJson()) {
+            terminal.line(Color.BOLD.apply(row("KEY", "MODIFIED", "CREATED", "VERSION", "LEASE", "SIZE")));
         }
-        boolean any = print(source, line -> {
+        boolean hasRows = print(source, line -> {
             KeyView key = line.key();
             if (key != null) {
                 terminal.line(row(
@@ -66,17 +66,17 @@ final class KeyPrinter {
                         valueSize(key)));
             }
         });
-        if (!any) {
-            noteNoKeys(prefix, source);
+        if (!hasRows) {
+            reportNoKeys(prefix, source);
         }
-        return ExitCode.DONE;
+        return ExitCode.OK;
     }
 
     /** The columns have a fixed width. There may be millions of keys, so their widest field is not known in time. */
     private static String row(String key, String... fields) {
         StringBuilder line = new StringBuilder(128);
-        for (int i = 0; i < WIDTHS.length; i++) {
-            line.append(" ".repeat(Math.max(0, WIDTHS[i] - fields[i].length())))
+        for (int i = 0; i < COLUMN_WIDTHS.length; i++) {
+            line.append(" ".repeat(Math.max(0, COLUMN_WIDTHS[i] - fields[i].length())))
                     .append(fields[i])
                     .append("  ");
         }
@@ -88,12 +88,12 @@ final class KeyPrinter {
      *
      * @param otherwise what else is known about the key if it does not exist
      */
-    ExitCode key(KeySource source, byte[] name, String otherwise, ValueOptions shown)
-            throws AgentException, CommandFailure {
+    ExitCode key(KeySource source, byte[] name, String otherwise, ValueOptions options)
+            throws AgentException, CommandException {
         // Wait for the whole answer, because it might be cut off.
         List<InspectLine> lines = new ArrayList<>();
         if (!print(source, lines::add)) {
-            terminal.note("no key " + KeyFormat.text(name) + " at revision "
+            terminal.printError("no key " + KeyFormat.text(name) + " at revision "
                     + source.head().revision() + otherwise);
             return ExitCode.FAILED;
         }
@@ -104,40 +104,40 @@ final class KeyPrinter {
                 continue;
             }
             if (event != null && event.kind() == EventKind.DELETE) {
-                if (!shown.raw) {
+                if (!options.raw) {
                     terminal.line("deleted at revision " + key.modRevision());
                 }
             } else if (key.size() == null) {
-                terminal.note("the value is too large for the agent; use etcdctl get");
+                terminal.printError("the value is too large for the agent; use etcdctl get");
                 return ExitCode.FAILED;
-            } else if (shown.raw) {
+            } else if (options.raw) {
                 byte[] value = value(key);
                 terminal.out().write(value, 0, value.length);
             } else {
-                terminal.print(details(key, shown.full));
+                terminal.print(details(key, options.full));
             }
         }
-        return ExitCode.DONE;
+        return ExitCode.OK;
     }
 
     private static List<String> details(KeyView key, boolean full) {
         List<String> lines = new ArrayList<>();
-        lines.add(Colour.STRONG.of(text(key.name())));
+        lines.add(Color.BOLD.apply(text(key.name())));
         lines.add("  modified at revision " + key.modRevision() + ", created at " + key.createRevision() + ", version "
-                + key.version() + said(", lease ", key.lease()));
+                + key.version() + prefixed(", lease ", key.lease()));
         byte[] value = value(key);
-        KubernetesObject.of(value).ifPresent(object -> lines.add("  Kubernetes " + words(object)));
+        KubernetesObject.of(value).ifPresent(object -> lines.add("  Kubernetes " + describe(object)));
         lines.add("  value of " + valueSize(key) + " bytes:");
-        boolean whole = full || value.length <= VALUE_SHOWN;
-        lines.add(KeyFormat.text(whole ? value : Arrays.copyOf(value, VALUE_SHOWN)));
-        if (!whole) {
-            lines.add("  (first " + VALUE_SHOWN + " bytes; for all: --full)");
+        boolean complete = full || value.length <= MAX_VALUE_BYTES_SHOWN;
+        lines.add(KeyFormat.text(complete ? value : Arrays.copyOf(value, MAX_VALUE_BYTES_SHOWN)));
+        if (!complete) {
+            lines.add("  (first " + MAX_VALUE_BYTES_SHOWN + " bytes; for all: --full)");
         }
         return lines;
     }
 
     /** Prints the sizes of prefixes as a tree. */
-    ExitCode tables(KeySource source, byte[] prefix) throws AgentException, CommandFailure {
+    ExitCode tables(KeySource source, byte[] prefix) throws AgentException, CommandException {
         Table table = new Table("KEYS", "BYTES", "NEWEST", "PREFIX");
         long[] keys = {0};
         print(source, line -> {
@@ -151,13 +151,13 @@ final class KeyPrinter {
                         ". ".repeat(view.depth()) + name(view));
             }
         });
-        if (!ctl.json()) {
+        if (!ctl.isJson()) {
             terminal.print(table.lines());
         }
         if (keys[0] == 0) {
-            noteNoKeys(prefix, source);
+            reportNoKeys(prefix, source);
         }
-        return ExitCode.DONE;
+        return ExitCode.OK;
     }
 
     private static String name(TableView table) {
@@ -167,23 +167,27 @@ final class KeyPrinter {
     }
 
     /** Prints the first leases with their keys, one on each line, and counts all of them. */
-    ExitCode leases(KeySource source) throws AgentException, CommandFailure {
-        if (!ctl.json()) {
-            terminal.line(Colour.STRONG.of(LEASE.formatted("LEASE", "GRANTED", "REMAINING", "KEYS")));
+    ExitCode leases(KeySource source) throws AgentException, CommandException {
+        if (!ctl.isJson()) {
+            terminal.line(Color.BOLD.apply(LEASE_ROW_FORMAT.formatted("LEASE", "GRANTED", "REMAINING", "KEYS")));
         }
         LeaseCounts counts = new LeaseCounts();
         print(source, line -> {
             LeaseView lease = line.lease();
             if (lease != null && counts.add(lease)) {
-                terminal.line(LEASE.formatted(
-                                lease.id(), time(lease.grantedSeconds()), time(lease.remainingSeconds()), keys(lease))
+                terminal.line(LEASE_ROW_FORMAT
+                        .formatted(
+                                lease.id(),
+                                formatSeconds(lease.grantedSeconds()),
+                                formatSeconds(lease.remainingSeconds()),
+                                keys(lease))
                         .stripTrailing());
             }
         });
-        if (!ctl.json()) {
+        if (!ctl.isJson()) {
             terminal.line(counts.summary());
         }
-        return ExitCode.DONE;
+        return ExitCode.OK;
     }
 
     private static final class LeaseCounts {
@@ -210,7 +214,7 @@ final class KeyPrinter {
         }
     }
 
-    private static String time(@Nullable Long seconds) {
+    private static String formatSeconds(@Nullable Long seconds) {
         return seconds == null ? "?" : duration(Duration.ofSeconds(seconds));
     }
 
@@ -219,44 +223,44 @@ final class KeyPrinter {
         if (keys == null) {
             return "(" + lease.error() + ")";
         }
-        int more = Math.max(0, keys.size() - LEASE_KEYS_SHOWN);
-        return keys.stream().limit(LEASE_KEYS_SHOWN).map(KeyPrinter::text).collect(Collectors.joining(" "))
-                + (more == 0 ? "" : " and " + more + " more");
+        int omitted = Math.max(0, keys.size() - MAX_LEASE_KEYS_SHOWN);
+        return keys.stream().limit(MAX_LEASE_KEYS_SHOWN).map(KeyPrinter::text).collect(Collectors.joining(" "))
+                + (omitted == 0 ? "" : " and " + omitted + " more");
     }
 
     /**
      * Prints a whole answer.
      *
-     * @param forPeople prints a line between the head and the end; not used for JSON
+     * @param textPrinter prints a line between the head and the end; not used for JSON
      * @return whether there was any such line
      */
-    private boolean print(KeySource source, Consumer<InspectLine> forPeople) throws AgentException, CommandFailure {
+    private boolean print(KeySource source, Consumer<InspectLine> textPrinter) throws AgentException, CommandException {
         try (source) {
-            source.remark().ifPresent(terminal::note);
-            Consumer<InspectLine> printer = forPeople;
-            if (ctl.json()) {
-                printer = line -> terminal.line(ctl.compact(line));
+            source.warning().ifPresent(terminal::printError);
+            Consumer<InspectLine> printer = textPrinter;
+            if (ctl.isJson()) {
+                printer = line -> terminal.line(ctl.toJsonLine(line));
                 printer.accept(InspectLine.of(source.head()));
             }
-            boolean any = false;
+            boolean hasRows = false;
             InspectLine line = source.lines().next();
             while (line.trailer() == null && line.problem() == null) {
-                any = true;
+                hasRows = true;
                 printer.accept(line);
-                ctl.flushSoon();
+                ctl.flushIfDue();
                 line = source.lines().next();
             }
-            if (ctl.json()) {
+            if (ctl.isJson()) {
                 printer.accept(line);
             }
-            return any;
+            return hasRows;
         }
     }
 
     /** Says that there are no keys, because headings alone might look like an answer that was cut off. */
-    private void noteNoKeys(byte[] prefix, KeySource source) {
-        if (!ctl.json()) {
-            terminal.note("no keys" + (prefix.length == 0 ? "" : " with prefix " + KeyFormat.text(prefix))
+    private void reportNoKeys(byte[] prefix, KeySource source) {
+        if (!ctl.isJson()) {
+            terminal.printError("no keys" + (prefix.length == 0 ? "" : " with prefix " + KeyFormat.text(prefix))
                     + " at revision " + source.head().revision());
         }
     }
@@ -277,7 +281,7 @@ final class KeyPrinter {
     }
 
     /** For example {@code apps/v1 Deployment default/web}. */
-    static String words(KubernetesObject object) {
+    static String describe(KubernetesObject object) {
         String name = object.namespace().isEmpty() ? object.name() : object.namespace() + '/' + object.name();
         return object.apiVersion() + ' ' + object.kind() + ' ' + name;
     }

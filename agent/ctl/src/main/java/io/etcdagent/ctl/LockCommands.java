@@ -1,9 +1,9 @@
 package io.etcdagent.ctl;
 
 import static io.etcdagent.ctl.terminal.Text.member;
-import static io.etcdagent.ctl.terminal.Text.said;
+import static io.etcdagent.ctl.terminal.Text.prefixed;
 
-import io.etcdagent.ctl.terminal.Colour;
+import io.etcdagent.ctl.terminal.Color;
 import io.etcdagent.ctl.terminal.Terminal;
 import io.etcdagent.protocol.LockView;
 import io.etcdagent.protocol.LockView.DisruptionView;
@@ -38,7 +38,7 @@ final class LockCommands {
     static final class LockCommand implements Subcommand {
 
         @Override
-        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandFailure {
+        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
             return ctl.print(ctl.agent().lock(), LockCommands::lines);
         }
     }
@@ -65,7 +65,7 @@ final class LockCommands {
         private @Nullable String operation;
 
         @Mixin
-        private final RequestOptions.Reason reason = new RequestOptions.Reason();
+        private final RequestOptions.ReasonOption reason = new RequestOptions.ReasonOption();
 
         @Option(
                 names = "--force",
@@ -74,36 +74,37 @@ final class LockCommands {
         private boolean force;
 
         @Override
-        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandFailure, IOException {
+        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException, IOException {
             if (operation == null) {
                 LockView lock = ctl.agent().lock();
-                ctl.print(lock, UnlockCommand::whatToDo);
-                return lock.disruption() == null ? ExitCode.DONE : ExitCode.USAGE;
+                ctl.print(lock, UnlockCommand::describeOptions);
+                return lock.disruption() == null ? ExitCode.OK : ExitCode.USAGE;
             }
-            UnlockRequest request = new UnlockRequest(operation, reason.requiredBy("unlock"), force);
-            if (force && ctl.terminal().asks() && !confirmed(ctl, operation)) {
-                ctl.terminal().note("wrong ID; nothing was done");
+            UnlockRequest request = new UnlockRequest(operation, reason.require("unlock"), force);
+            if (force && ctl.terminal().interactive() && !confirmRemoval(ctl, operation)) {
+                ctl.terminal().printError("wrong ID; nothing was done");
                 return ExitCode.FAILED;
             }
-            return ctl.print(ctl.request(agent -> agent.unlock(request)), now -> {
+            return ctl.print(ctl.request(agent -> agent.unlock(request)), lock -> {
                 List<String> lines = new ArrayList<>();
-                lines.add(Colour.GOOD.of("removed the disruption record of operation " + request.operation()));
-                lines.addAll(lines(now));
+                lines.add(Color.GREEN.apply("removed the disruption record of operation " + request.operation()));
+                lines.addAll(lines(lock));
                 return lines;
             });
         }
 
-        private static boolean confirmed(EtcdAgentCtl ctl, String operation)
-                throws AgentException, CommandFailure, IOException {
+        private static boolean confirmRemoval(EtcdAgentCtl ctl, String operation)
+                throws AgentException, CommandException, IOException {
             Terminal terminal = ctl.terminal();
-            disruption(ctl.agent().lock()).forEach(terminal::note);
-            return terminal.ask("If that host is still running, two members could go down at once. Type the operation"
-                            + " ID to remove the record:")
+            disruption(ctl.agent().lock()).forEach(terminal::printError);
+            return terminal.prompt(
+                            "If that host is still running, two members could go down at once. Type the operation"
+                                    + " ID to remove the record:")
                     .filter(operation::equals)
                     .isPresent();
         }
 
-        private static List<String> whatToDo(LockView lock) {
+        private static List<String> describeOptions(LockView lock) {
             List<String> lines = new ArrayList<>(disruption(lock));
             DisruptionView record = lock.disruption();
             if (record == null) {
@@ -126,22 +127,22 @@ final class LockCommands {
         List<String> lines = new ArrayList<>();
         HolderView holder = lock.holder();
         if (holder == null) {
-            lines.add("the restart lock is " + Colour.GOOD.of("free"));
+            lines.add("the restart lock is " + Color.GREEN.apply("free"));
         } else {
-            lines.add("the restart lock is " + Colour.WARN.of("held") + ": " + who(holder));
-            lines.add("  key " + holder.key() + said(", lease ", holder.lease()));
+            lines.add("the restart lock is " + Color.YELLOW.apply("held") + ": " + describe(holder));
+            lines.add("  key " + holder.key() + prefixed(", lease ", holder.lease()));
         }
-        int place = 1;
-        for (HolderView waiting : lock.queue()) {
-            lines.add("  " + place++ + ". in the queue: " + who(waiting));
+        int position = 1;
+        for (HolderView waiter : lock.queue()) {
+            lines.add("  " + position++ + ". in the queue: " + describe(waiter));
         }
         lines.addAll(disruption(lock));
         return lines;
     }
 
     /** The description by the agent says which member, where, since when, who requested it and why. */
-    private static String who(HolderView holder) {
-        return holder.description() + said(", operation ", holder.operation());
+    private static String describe(HolderView holder) {
+        return holder.description() + prefixed(", operation ", holder.operation());
     }
 
     private static List<String> disruption(LockView lock) {
@@ -155,19 +156,19 @@ final class LockCommands {
      * while its file is rewritten.
      */
     static List<String> disruption(DisruptionView record) {
-        String standing = switch (record.kind()) {
+        String state = switch (record.kind()) {
             case STOP -> record.phase() == Phase.HOOK ? "is down on purpose" : "may be down on purpose";
             case RESTART, START, REBOOT_LOCK -> "may be down on purpose";
             case RECOVER, REBUILD -> "is being replaced";
             case DEFRAGMENT, CLEAR_ALARM -> "is being defragmented and may not answer";
         };
         List<String> lines = new ArrayList<>();
-        lines.add(Colour.WARN.of(member(record.memberName(), record.memberId())) + " on " + record.host() + ' '
-                + standing + ": " + record.kind().wireName() + ", phase "
+        lines.add(Color.YELLOW.apply(member(record.memberName(), record.memberId())) + " on " + record.host() + ' '
+                + state + ": " + record.kind().wireName() + ", phase "
                 + record.phase().wireName() + ", since "
                 + record.since());
         lines.add("  operation " + record.operation() + ", requested by " + record.requestedBy()
-                + said(", reason: ", record.reason()) + ", token " + Long.toUnsignedString(record.token()));
+                + prefixed(", reason: ", record.reason()) + ", token " + Long.toUnsignedString(record.token()));
         if (record.kind() == OperationKind.STOP) {
             lines.add("  to start it, on " + record.host() + ": etcd-agentctl start");
         }

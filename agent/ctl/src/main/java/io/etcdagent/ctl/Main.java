@@ -52,7 +52,7 @@ public final class Main {
     private static final Map<String, String> GROUPS =
             Map.of("health", "Inspect", "restart", "Restart and repair", "keys", "Data", "db", "Without an agent");
 
-    private static final Path USUAL_SOCKET = Path.of("/run/etcd-agent/agent.sock");
+    private static final Path DEFAULT_SOCKET = Path.of("/run/etcd-agent/agent.sock");
     private static final Pattern DURATION = Pattern.compile("(\\d{1,6}(?:\\.\\d{1,3})?)(ms|s|m|)");
     private static final int BAD_REQUEST = 400;
 
@@ -64,25 +64,27 @@ public final class Main {
 
     public static void main(String[] arguments) {
         StandardOutput output = new StandardOutput();
-        Terminal terminal = Terminal.ofProcess(System.getenv(), output);
+        Terminal terminal = Terminal.fromEnvironment(System.getenv(), output);
         String socket = System.getenv().getOrDefault("ETCD_AGENT_SOCKET", "");
-        int code = run(terminal, socket.isEmpty() ? USUAL_SOCKET : Path.of(socket), InstantSource.system(), arguments);
+        int code =
+                run(terminal, socket.isEmpty() ? DEFAULT_SOCKET : Path.of(socket), InstantSource.system(), arguments);
         terminal.out().flush();
-        Optional<String> loss = output.loss();
-        loss.ifPresent(why -> terminal.note("etcd-agentctl: the output is incomplete: " + why));
-        System.exit(loss.isPresent() ? ExitCode.FAILED.code() : code);
+        Optional<String> writeError = output.writeError();
+        writeError.ifPresent(reason -> terminal.printError("etcd-agentctl: the output is incomplete: " + reason));
+        System.exit(writeError.isPresent() ? ExitCode.FAILED.code() : code);
     }
 
     /**
      * Runs a command line. It creates only the commands that the line can mean, because creating all of them takes
      * longer than asking the agent. If it names none, as for help or after a typing error, all are created.
      */
-    static int run(Terminal terminal, Path usualSocket, InstantSource clock, String... arguments) {
+    static int run(Terminal terminal, Path defaultSocket, InstantSource clock, String... arguments) {
         List<String> words = List.of(arguments);
-        List<String> named = COMMANDS.keySet().stream().filter(words::contains).toList();
-        boolean all = named.isEmpty() && !words.contains("--version");
-        return new Main(new EtcdAgentCtl(terminal, usualSocket, clock))
-                .commandLine(all ? COMMANDS.keySet() : named)
+        List<String> namedCommands =
+                COMMANDS.keySet().stream().filter(words::contains).toList();
+        boolean all = namedCommands.isEmpty() && !words.contains("--version");
+        return new Main(new EtcdAgentCtl(terminal, defaultSocket, clock))
+                .commandLine(all ? COMMANDS.keySet() : namedCommands)
                 .execute(arguments);
     }
 
@@ -137,7 +139,7 @@ public final class Main {
         public ExitCode run(EtcdAgentCtl ctl) {
             CommandLine all = new Main(ctl).commandLine(COMMANDS.keySet());
             ctl.terminal().out().println(AutoComplete.bash(all.getCommandName(), all));
-            return ExitCode.DONE;
+            return ExitCode.OK;
         }
     }
 
@@ -149,31 +151,31 @@ public final class Main {
             }
         });
         shortenHelp(line);
-        return line.registerConverter(Duration.class, Main::duration)
+        return line.registerConverter(Duration.class, Main::parseDuration)
                 .setCaseInsensitiveEnumValuesAllowed(true)
                 .setOut(new PrintWriter(ctl.terminal().out(), true, StandardCharsets.UTF_8))
                 .setErr(new PrintWriter(ctl.terminal().err(), true, StandardCharsets.UTF_8))
                 .setExecutionStrategy(this::execute)
-                .setParameterExceptionHandler((mistake, arguments) -> report(mistake));
+                .setParameterExceptionHandler((e, arguments) -> report(e));
     }
 
     /** Explains the shared options only in the top-level help, and groups the commands there. */
     private static void shortenHelp(CommandLine line) {
-        Set<String> common = line.getCommandSpec().optionsMap().keySet();
+        Set<String> sharedOptions = line.getCommandSpec().optionsMap().keySet();
         Map<String, IHelpSectionRenderer> sections = new HashMap<>(line.getHelpSectionMap());
         sections.remove(SECTION_KEY_OPTION_LIST_HEADING);
-        sections.put(SECTION_KEY_OPTION_LIST, help -> ownOptions(help, common));
+        sections.put(SECTION_KEY_OPTION_LIST, help -> commandOptions(help, sharedOptions));
         sections.put(SECTION_KEY_FOOTER_HEADING, help -> "\nExamples:\n");
         line.getSubcommands().values().forEach(command -> command.setHelpSectionMap(sections));
         line.getHelpSectionMap().remove(SECTION_KEY_COMMAND_LIST_HEADING);
         line.getHelpSectionMap().put(SECTION_KEY_COMMAND_LIST, Main::groupedCommands);
     }
 
-    private static String ownOptions(Help help, Set<String> common) {
-        List<OptionSpec> own = help.commandSpec().options().stream()
-                .filter(option -> !common.contains(option.names()[0]))
+    private static String commandOptions(Help help, Set<String> sharedOptions) {
+        List<OptionSpec> options = help.commandSpec().options().stream()
+                .filter(option -> !sharedOptions.contains(option.names()[0]))
                 .toList();
-        return (own.isEmpty() ? "" : "\nOptions:\n" + help.optionListExcludingGroups(own))
+        return (options.isEmpty() ? "" : "\nOptions:\n" + help.optionListExcludingGroups(options))
                 + "\nFor options shared by all commands: etcd-agentctl --help\n";
     }
 
@@ -191,7 +193,7 @@ public final class Main {
     }
 
     /** A length of time as operators write it: {@code 5} or {@code 2.5s} (seconds), {@code 500ms}, {@code 2m}. */
-    private static Duration duration(String text) {
+    private static Duration parseDuration(String text) {
         Matcher matcher = DURATION.matcher(text);
         if (!matcher.matches()) {
             throw new TypeConversionException("'" + text + "' is not a duration; use 5s, 500ms or 2m");
@@ -204,23 +206,23 @@ public final class Main {
         return Duration.ofMillis(Math.round(Double.parseDouble(matcher.group(1)) * millisPerUnit));
     }
 
-    private int execute(ParseResult parsed) {
-        Integer help = CommandLine.executeHelpRequest(parsed);
+    private int execute(ParseResult parseResult) {
+        Integer help = CommandLine.executeHelpRequest(parseResult);
         if (help != null) {
             return help;
         }
-        ctl.setParsed(parsed);
-        List<CommandLine> path = parsed.asCommandLineList();
+        ctl.setParseResult(parseResult);
+        List<CommandLine> path = parseResult.asCommandLineList();
         CommandLine line = path.get(path.size() - 1);
         if (!(line.getCommand() instanceof Subcommand command)) {
             throw new ParameterException(line, "Missing required subcommand");
         }
         try {
-            if (ctl.format == EtcdAgentCtl.Format.CLASSIC && !(command instanceof HealthCommand)) {
-                throw CommandFailure.usage("-o classic works only with health");
+            if (ctl.format == EtcdAgentCtl.OutputFormat.CLASSIC && !(command instanceof HealthCommand)) {
+                throw CommandException.usage("-o classic works only with health");
             }
             return command.run(ctl).code();
-        } catch (CommandFailure failure) {
+        } catch (CommandException failure) {
             return report(failure, line).code();
         } catch (AgentException failure) {
             return report(failure, command).code();
@@ -233,33 +235,33 @@ public final class Main {
         }
     }
 
-    private int report(ParameterException mistake) {
-        CommandLine line = mistake.getCommandLine();
+    private int report(ParameterException e) {
+        CommandLine line = e.getCommandLine();
         Set<String> words = line.getSubcommands().keySet();
-        if (mistake instanceof UnmatchedArgumentException unmatched
+        if (e instanceof UnmatchedArgumentException unmatched
                 && line.getParent() != null
                 && !words.isEmpty()
                 && !unmatched.isUnknownOption()) {
             say("unknown subcommand '" + unmatched.getUnmatched().get(0) + "'; there are: " + String.join(", ", words));
         } else {
-            say(mistake.getMessage());
-            UnmatchedArgumentException.printSuggestions(mistake, line.getErr());
+            say(e.getMessage());
+            UnmatchedArgumentException.printSuggestions(e, line.getErr());
         }
         seeHelp(line);
         return ExitCode.USAGE.code();
     }
 
-    private ExitCode report(CommandFailure failure, CommandLine line) {
-        if (failure.code() != ExitCode.DONE) {
+    private ExitCode report(CommandException failure, CommandLine line) {
+        if (failure.exitCode() != ExitCode.OK) {
             say(failure.getMessage());
         }
-        if (failure.code() == ExitCode.USAGE) {
+        if (failure.exitCode() == ExitCode.USAGE) {
             seeHelp(line);
         }
         if (!failure.next().isEmpty()) {
             hint(failure.next());
         }
-        return failure.code();
+        return failure.exitCode();
     }
 
     private ExitCode report(AgentException failure, Subcommand command) {
@@ -292,11 +294,11 @@ public final class Main {
     }
 
     private void say(@Nullable String sentence) {
-        ctl.terminal().note("etcd-agentctl: " + sentence);
+        ctl.terminal().printError("etcd-agentctl: " + sentence);
     }
 
     private void hint(String line) {
-        ctl.terminal().note("  " + line);
+        ctl.terminal().printError("  " + line);
     }
 
     private void seeHelp(CommandLine line) {

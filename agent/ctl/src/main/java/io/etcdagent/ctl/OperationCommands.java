@@ -2,9 +2,9 @@ package io.etcdagent.ctl;
 
 import static io.etcdagent.ctl.terminal.Text.duration;
 import static io.etcdagent.ctl.terminal.Text.member;
-import static io.etcdagent.ctl.terminal.Text.said;
+import static io.etcdagent.ctl.terminal.Text.prefixed;
 
-import io.etcdagent.ctl.terminal.Colour;
+import io.etcdagent.ctl.terminal.Color;
 import io.etcdagent.ctl.terminal.Table;
 import io.etcdagent.ctl.terminal.Terminal;
 import io.etcdagent.protocol.FileSize;
@@ -46,7 +46,7 @@ final class OperationCommands {
     private abstract static class OperationCommand implements Subcommand {
 
         @Mixin
-        final RequestOptions.Reason reason = new RequestOptions.Reason();
+        final RequestOptions.ReasonOption reason = new RequestOptions.ReasonOption();
 
         @Option(
                 names = "--override",
@@ -54,9 +54,9 @@ final class OperationCommands {
                 description = "Ignore a gate, see etcd-agentctl(1); needs --reason")
         private List<String> overrides = new ArrayList<>();
 
-        OperationRequest request(OperationKind kind) throws CommandFailure {
+        OperationRequest request(OperationKind kind) throws CommandException {
             if (!overrides.isEmpty()) {
-                reason.requiredBy("--override");
+                reason.require("--override");
             }
             // The agent checks the names.
             return OperationRequest.of(kind)
@@ -75,7 +75,7 @@ final class OperationCommands {
         private boolean dryRun;
 
         @Override
-        OperationRequest request(OperationKind kind) throws CommandFailure {
+        OperationRequest request(OperationKind kind) throws CommandException {
             return super.request(kind).withDryRun(dryRun).withAllowOutage(allowOutage);
         }
     }
@@ -100,13 +100,13 @@ final class OperationCommands {
     static final class RestartCommand extends StoppingCommand {
 
         @Mixin
-        private final RequestOptions.Step step = new RequestOptions.Step();
+        private final RequestOptions.HookOptions step = new RequestOptions.HookOptions();
 
         @Mixin
-        private final RequestOptions.Settle settle = new RequestOptions.Settle();
+        private final RequestOptions.SettleOption settle = new RequestOptions.SettleOption();
 
         @Override
-        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandFailure, InterruptedException {
+        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException, InterruptedException {
             return runOperation(
                     ctl, request(OperationKind.RESTART).withHook(step.name()).withSettleSeconds(settle.seconds()));
         }
@@ -127,7 +127,7 @@ final class OperationCommands {
     static final class StopCommand extends StoppingCommand {
 
         @Override
-        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandFailure, InterruptedException {
+        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException, InterruptedException {
             return runOperation(ctl, request(OperationKind.STOP));
         }
     }
@@ -145,10 +145,10 @@ final class OperationCommands {
     static class StartCommand extends OperationCommand {
 
         @Mixin
-        private final RequestOptions.Settle settle = new RequestOptions.Settle();
+        private final RequestOptions.SettleOption settle = new RequestOptions.SettleOption();
 
         @Override
-        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandFailure, InterruptedException {
+        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException, InterruptedException {
             return runOperation(ctl, request(OperationKind.START).withSettleSeconds(settle.seconds()));
         }
     }
@@ -175,16 +175,18 @@ final class OperationCommands {
          * The disruption record of this node's member that lasts until a start; empty if there is none. Without success
          * there is no reboot lock: the agent is about to remove the record.
          */
-        private static Optional<DisruptionView> held(EtcdAgentCtl ctl) throws AgentException, CommandFailure {
+        private static Optional<DisruptionView> currentRecord(EtcdAgentCtl ctl)
+                throws AgentException, CommandException {
             DisruptionView record = ctl.agent().lock().disruption();
             if (record == null || !record.kind().lastsUntilStart() || record.phase() != Phase.HOOK) {
                 return Optional.empty();
             }
             String operation = record.operation();
-            boolean stands = ctl.agent().operations().operations().stream()
-                    .filter(known -> known.id().equals(operation))
-                    .anyMatch(known -> known.kind() == OperationKind.STOP || known.state() == OperationState.SUCCEEDED);
-            return stands ? Optional.of(record) : Optional.empty();
+            boolean active = ctl.agent().operations().operations().stream()
+                    .filter(candidate -> candidate.id().equals(operation))
+                    .anyMatch(candidate ->
+                            candidate.kind() == OperationKind.STOP || candidate.state() == OperationState.SUCCEEDED);
+            return active ? Optional.of(record) : Optional.empty();
         }
     }
 
@@ -202,16 +204,16 @@ final class OperationCommands {
 
         /** If the lock is held already, that is a success, so that a script may be run again. */
         @Override
-        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandFailure, InterruptedException {
+        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException, InterruptedException {
             OperationRequest request = request(OperationKind.REBOOT_LOCK);
-            Optional<DisruptionView> held = RebootLockCommand.held(ctl);
-            if (held.isEmpty()) {
+            Optional<DisruptionView> currentRecord = RebootLockCommand.currentRecord(ctl);
+            if (currentRecord.isEmpty()) {
                 return runOperation(ctl, request);
             }
-            requireOthers(ctl);
-            return ctl.print(held.get(), record -> {
+            requireOthersHealthy(ctl);
+            return ctl.print(currentRecord.get(), record -> {
                 List<String> lines = new ArrayList<>();
-                lines.add(Colour.GOOD.of("this host already holds the reboot lock; you can reboot it now"));
+                lines.add(Color.GREEN.apply("this host already holds the reboot lock; you can reboot it now"));
                 lines.addAll(LockCommands.disruption(record));
                 return lines;
             });
@@ -221,13 +223,13 @@ final class OperationCommands {
          * Refuses if another member has failed since. The other gates cannot be checked: this node's record closes
          * them.
          */
-        private static void requireOthers(EtcdAgentCtl ctl) throws AgentException, CommandFailure {
+        private static void requireOthersHealthy(EtcdAgentCtl ctl) throws AgentException, CommandException {
             for (GateView gate : ctl.agent().gates().gates()) {
                 if (gate.name().equals("others-healthy") && !gate.passed()) {
-                    throw new CommandFailure(
+                    throw new CommandException(
                             ExitCode.REFUSED,
                             "do not reboot this host now. " + gate.evidence(),
-                            said("next: ", gate.remedy()));
+                            prefixed("next: ", gate.remedy()));
                 }
             }
         }
@@ -245,11 +247,11 @@ final class OperationCommands {
 
         /** A script that cleans up after a refusal must not start an etcd that was stopped on purpose. */
         @Override
-        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandFailure, InterruptedException {
-            if (RebootLockCommand.held(ctl)
+        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException, InterruptedException {
+            if (RebootLockCommand.currentRecord(ctl)
                     .filter(record -> record.kind() == OperationKind.STOP)
                     .isPresent()) {
-                throw new CommandFailure(
+                throw new CommandException(
                         ExitCode.REFUSED,
                         "this member was stopped on purpose and stays down",
                         "to start it: etcd-agentctl start");
@@ -282,13 +284,14 @@ final class OperationCommands {
         private boolean yes;
 
         @Override
-        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandFailure, IOException, InterruptedException {
+        public ExitCode run(EtcdAgentCtl ctl)
+                throws AgentException, CommandException, IOException, InterruptedException {
             OperationRequest request = request(OperationKind.DEFRAGMENT);
             if (!cluster) {
                 return runOperation(ctl, request);
             }
             if (request.allowOutage() || request.overrides() != null) {
-                throw CommandFailure.usage("--allow-outage and --override cannot be used with --cluster");
+                throw CommandException.usage("--allow-outage and --override cannot be used with --cluster");
             }
             return RolloutCommands.start(
                     ctl,
@@ -325,18 +328,21 @@ final class OperationCommands {
         private boolean yes;
 
         @Mixin
-        private final RequestOptions.Settle settle = new RequestOptions.Settle();
+        private final RequestOptions.SettleOption settle = new RequestOptions.SettleOption();
 
         @Override
-        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandFailure, IOException, InterruptedException {
+        public ExitCode run(EtcdAgentCtl ctl)
+                throws AgentException, CommandException, IOException, InterruptedException {
             OperationRequest request = request(OperationKind.RECOVER)
                     .withSettleSeconds(settle.seconds())
                     .withDryRun(dryRun);
-            return dryRun || yes ? runOperation(ctl, request) : runIfConfirmed(ctl, request, RecoverCommand::question);
+            return dryRun || yes
+                    ? runOperation(ctl, request)
+                    : runIfConfirmed(ctl, request, RecoverCommand::confirmationPrompt);
         }
 
-        private static String question(OperationView rehearsed) {
-            return "Replace " + member(rehearsed.memberName(), rehearsed.memberId())
+        private static String confirmationPrompt(OperationView plan) {
+            return "Replace " + member(plan.memberName(), plan.memberId())
                     + " as shown above? Its data is moved aside, not deleted";
         }
     }
@@ -379,40 +385,42 @@ final class OperationCommands {
         private @Nullable String name;
 
         @Mixin
-        private final RequestOptions.Settle settle = new RequestOptions.Settle();
+        private final RequestOptions.SettleOption settle = new RequestOptions.SettleOption();
 
         @Override
-        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandFailure, IOException, InterruptedException {
+        public ExitCode run(EtcdAgentCtl ctl)
+                throws AgentException, CommandException, IOException, InterruptedException {
             if (dryRun) {
-                OperationView plan = runToItsEnd(ctl, rebuild(name));
-                if (plan.state() == OperationState.SUCCEEDED && !ctl.json()) {
-                    ctl.commandPast(plan.gates())
-                            .ifPresent(command -> ctl.terminal().print("to rebuild: " + command.without("--dry-run")));
+                OperationView plan = runToCompletion(ctl, rebuild(name));
+                if (plan.state() == OperationState.SUCCEEDED && !ctl.isJson()) {
+                    ctl.retryCommand(plan.gates())
+                            .ifPresent(command ->
+                                    ctl.terminal().print("to rebuild: " + command.removeOption("--dry-run")));
                 }
                 return exitCode(plan);
             }
             if (name != null) {
                 return runOperation(ctl, rebuild(name));
             }
-            if (!ctl.terminal().asks()) {
-                throw CommandFailure.usage("there is no terminal to ask for the name of the cluster; add --confirm"
+            if (!ctl.terminal().interactive()) {
+                throw CommandException.usage("there is no terminal to ask for the name of the cluster; add --confirm"
                         + " NAME, or --dry-run to see the plan");
             }
-            if (runToItsEnd(ctl, rebuild(null).withDryRun(true)).state() != OperationState.SUCCEEDED) {
+            if (runToCompletion(ctl, rebuild(null).withDryRun(true)).state() != OperationState.SUCCEEDED) {
                 return ExitCode.REFUSED;
             }
-            Optional<String> typed = ctl.terminal()
-                    .ask("Everything written after that revision is lost. To rebuild the cluster, type its name"
+            Optional<String> input = ctl.terminal()
+                    .prompt("Everything written after that revision is lost. To rebuild the cluster, type its name"
                             + " (see the gate confirmed):")
                     .filter(text -> !text.isEmpty());
-            if (typed.isEmpty()) {
-                ctl.terminal().note(OperationKind.REBUILD.nothingDone());
+            if (input.isEmpty()) {
+                ctl.terminal().printError(OperationKind.REBUILD.nothingDone());
                 return ExitCode.FAILED;
             }
-            return runOperation(ctl, rebuild(typed.get()));
+            return runOperation(ctl, rebuild(input.get()));
         }
 
-        private OperationRequest rebuild(@Nullable String cluster) throws CommandFailure {
+        private OperationRequest rebuild(@Nullable String cluster) throws CommandException {
             return request(OperationKind.REBUILD)
                     .withSettleSeconds(settle.seconds())
                     .withDryRun(dryRun)
@@ -428,7 +436,7 @@ final class OperationCommands {
     static final class OperationsCommand implements Subcommand {
 
         @Override
-        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandFailure {
+        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
             return ctl.print(ctl.agent().operations(), OperationsCommand::lines);
         }
 
@@ -441,7 +449,7 @@ final class OperationCommands {
                 table.row(
                         operation.id(),
                         operation.kind().wireName(),
-                        colour(operation.state()).of(operation.state().wireName()),
+                        color(operation.state()).apply(operation.state().wireName()),
                         operation.phase().wireName(),
                         operation.startedAt(),
                         operation.requestedBy(),
@@ -461,77 +469,78 @@ final class OperationCommands {
         private String id = "";
 
         @Override
-        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandFailure {
+        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
             return ctl.print(ctl.agent().cancelOperation(id), OperationCommands::result);
         }
     }
 
     /** Starts an operation and shows its progress until it ends. */
     static ExitCode runOperation(EtcdAgentCtl ctl, OperationRequest request)
-            throws AgentException, CommandFailure, InterruptedException {
-        return exitCode(runToItsEnd(ctl, request));
+            throws AgentException, CommandException, InterruptedException {
+        return exitCode(runToCompletion(ctl, request));
     }
 
-    private static ExitCode exitCode(OperationView ended) {
-        return switch (ended.state()) {
-            case SUCCEEDED -> ExitCode.DONE;
+    private static ExitCode exitCode(OperationView result) {
+        return switch (result.state()) {
+            case SUCCEEDED -> ExitCode.OK;
             case REFUSED -> ExitCode.REFUSED;
             case RUNNING, CANCELED, FAILED -> ExitCode.FAILED;
         };
     }
 
     /** Like {@link #runOperation}, but only after a successful dry run, and if the operator confirms it. */
-    static ExitCode runIfConfirmed(EtcdAgentCtl ctl, OperationRequest request, Function<OperationView, String> question)
-            throws AgentException, CommandFailure, IOException, InterruptedException {
-        ctl.requireAnswers();
-        OperationView rehearsed = runToItsEnd(ctl, request.withDryRun(true));
-        if (rehearsed.state() != OperationState.SUCCEEDED) {
+    static ExitCode runIfConfirmed(
+            EtcdAgentCtl ctl, OperationRequest request, Function<OperationView, String> confirmationPrompt)
+            throws AgentException, CommandException, IOException, InterruptedException {
+        ctl.requireInteractive();
+        OperationView plan = runToCompletion(ctl, request.withDryRun(true));
+        if (plan.state() != OperationState.SUCCEEDED) {
             return ExitCode.REFUSED;
         }
-        if (!ctl.terminal().confirm(question.apply(rehearsed))) {
-            ctl.terminal().note(request.kind().nothingDone());
+        if (!ctl.terminal().confirm(confirmationPrompt.apply(plan))) {
+            ctl.terminal().printError(request.kind().nothingDone());
             return ExitCode.FAILED;
         }
         return runOperation(ctl, request);
     }
 
-    private static OperationView runToItsEnd(EtcdAgentCtl ctl, OperationRequest request)
-            throws AgentException, CommandFailure, InterruptedException {
+    private static OperationView runToCompletion(EtcdAgentCtl ctl, OperationRequest request)
+            throws AgentException, CommandException, InterruptedException {
         Terminal terminal = ctl.terminal();
-        OperationView begun = ctl.request(
+        OperationView started = ctl.request(
                 agent -> agent.startOperation(request, UUID.randomUUID().toString()));
-        OperationView ended = begun;
-        if (begun.state() == OperationState.RUNNING) {
-            if (!ctl.json()) {
-                terminal.print("operation " + begun.id() + ": " + what(begun));
+        OperationView result = started;
+        if (started.state() == OperationState.RUNNING) {
+            if (!ctl.isJson()) {
+                terminal.print("operation " + started.id() + ": " + describe(started));
             }
             AgentClient agent = ctl.agent();
-            ended = new EventFollower<OperationEvent>(
-                            () -> agent.followOperation(begun.id(), EtcdAgentCtl.IDLE),
+            result = new EventFollower<OperationEvent>(
+                            () -> agent.followOperation(started.id(), EtcdAgentCtl.IDLE_TIMEOUT),
                             event -> event.operation().state() != OperationState.RUNNING,
-                            terminal::note,
-                            EventFollower.PATIENCE)
-                    .follow(terminal, interruptNotice(begun), new EventPrinter(ctl))
+                            terminal::printError,
+                            EventFollower.RECONNECT_TIMEOUT)
+                    .follow(terminal, interruptNotice(started), new EventPrinter(ctl))
                     .operation();
-        } else if (ctl.json()) {
+        } else if (ctl.isJson()) {
             // Answered at once, so there are no events.
-            terminal.print(ctl.compact(begun));
+            terminal.print(ctl.toJsonLine(started));
         }
-        if (!ctl.json()) {
-            terminal.print(request.dryRun() ? dryRunResult(ended) : result(ended));
-            if (ended.state() == OperationState.REFUSED) {
-                ctl.retryHint(ended.gates()).ifPresent(terminal::print);
+        if (!ctl.isJson()) {
+            terminal.print(request.dryRun() ? dryRunResult(result) : result(result));
+            if (result.state() == OperationState.REFUSED) {
+                ctl.retryHint(result.gates()).ifPresent(terminal::print);
             }
         }
-        return ended;
+        return result;
     }
 
-    private static String interruptNotice(OperationView begun) {
+    private static String interruptNotice(OperationView started) {
         String notice = "The operation continues without this command; to check: etcd-agentctl status";
         // A start cannot be cancelled, because its member is down already.
-        return begun.kind() == OperationKind.START
+        return started.kind() == OperationKind.START
                 ? notice
-                : notice + "; to cancel: etcd-agentctl cancel " + begun.id();
+                : notice + "; to cancel: etcd-agentctl cancel " + started.id();
     }
 
     /** Prints each event once. After a reconnection the stream begins again with the first event. */
@@ -549,24 +558,24 @@ final class OperationCommands {
             if (previous.filter(seen -> seen.sequence() >= event.sequence()).isPresent()) {
                 return;
             }
-            if (ctl.json()) {
-                ctl.terminal().print(ctl.compact(event));
-            } else if (previous.filter(seen -> saysTheSame(seen.operation(), event.operation()))
+            if (ctl.isJson()) {
+                ctl.terminal().print(ctl.toJsonLine(event));
+            } else if (previous.filter(seen -> isDuplicate(seen.operation(), event.operation()))
                     .isEmpty()) {
                 ctl.terminal().print(line(event));
             }
             previous = Optional.of(event);
         }
 
-        private static boolean saysTheSame(OperationView before, OperationView now) {
+        private static boolean isDuplicate(OperationView before, OperationView now) {
             return before.phase() == now.phase() && before.message().equals(now.message());
         }
 
         private static String line(OperationEvent event) {
             String elapsed = duration(Duration.ofMillis(event.elapsedMillis()));
             String phase = event.operation().phase().wireName();
-            return Colour.FAINT.of(" ".repeat(Math.max(0, 7 - elapsed.length())) + elapsed) + "  "
-                    + Colour.STRONG.of(phase) + " ".repeat(Math.max(1, 10 - phase.length()))
+            return Color.FAINT.apply(" ".repeat(Math.max(0, 7 - elapsed.length())) + elapsed) + "  "
+                    + Color.BOLD.apply(phase) + " ".repeat(Math.max(1, 10 - phase.length()))
                     + event.operation().message();
         }
     }
@@ -577,7 +586,7 @@ final class OperationCommands {
         lines.add(resultLine(operation));
         DbSizeChange space = operation.dbSize();
         if (space != null) {
-            lines.add(freed(space));
+            lines.add(describeFreedSpace(space));
         }
         lines.addAll(GatesCommand.notOpen(operation.gates()));
         return lines;
@@ -595,8 +604,9 @@ final class OperationCommands {
         String nothing = "; " + operation.kind().nothingDone();
         lines.add(
                 switch (operation.state()) {
-                    case SUCCEEDED -> "dry run: " + what(operation) + " is possible now" + nothing;
-                    case REFUSED -> Colour.WARN.of("dry run: " + what(operation) + " is not possible now") + nothing;
+                    case SUCCEEDED -> "dry run: " + describe(operation) + " is possible now" + nothing;
+                    case REFUSED ->
+                        Color.YELLOW.apply("dry run: " + describe(operation) + " is not possible now") + nothing;
                     case RUNNING, CANCELED, FAILED -> resultLine(operation);
                 });
         return lines;
@@ -611,21 +621,21 @@ final class OperationCommands {
             case CANCELED -> ": ";
             case FAILED -> " failed: ";
         };
-        return colour(operation.state()).of(what(operation) + ending) + operation.message();
+        return color(operation.state()).apply(describe(operation) + ending) + operation.message();
     }
 
-    private static Colour colour(OperationState state) {
+    private static Color color(OperationState state) {
         return switch (state) {
-            case RUNNING -> Colour.PLAIN;
-            case SUCCEEDED -> Colour.GOOD;
-            case REFUSED, CANCELED -> Colour.WARN;
-            case FAILED -> Colour.BAD;
+            case RUNNING -> Color.PLAIN;
+            case SUCCEEDED -> Color.GREEN;
+            case REFUSED, CANCELED -> Color.YELLOW;
+            case FAILED -> Color.RED;
         };
     }
 
     /** For example {@code restart of etcd-1 (7c37f7dc10558fae)}. */
-    static String what(OperationView operation) {
-        String what = switch (operation.kind()) {
+    static String describe(OperationView operation) {
+        String describe = switch (operation.kind()) {
             case RESTART, STOP, START -> operation.kind().wireName() + " of ";
             case REBOOT_LOCK -> "reboot lock for ";
             case DEFRAGMENT -> "defragmentation of ";
@@ -633,11 +643,11 @@ final class OperationCommands {
             case REBUILD -> "rebuild on ";
             case CLEAR_ALARM -> "NOSPACE cleanup by ";
         };
-        return what + member(operation.memberName(), operation.memberId());
+        return describe + member(operation.memberName(), operation.memberId());
     }
 
     /** What a defragmentation freed, such as {@code freed 12.3 MiB (40.1 MiB -> 27.8 MiB)}. */
-    static String freed(DbSizeChange space) {
+    static String describeFreedSpace(DbSizeChange space) {
         long bytes = space.bytesBefore() - space.bytesAfter();
         // A file without free pages may even come out a little larger.
         return "freed " + (bytes > 0 ? FileSize.format(bytes) : "nothing") + " (" + FileSize.format(space.bytesBefore())

@@ -10,7 +10,7 @@ final class RequestOptions {
 
     private RequestOptions() {}
 
-    static final class Reason {
+    static final class ReasonOption {
 
         @Option(names = "--reason", paramLabel = "TEXT", description = "Reason, for other operators and the audit log")
         private @Nullable String reason;
@@ -22,15 +22,15 @@ final class RequestOptions {
         }
 
         /** The reason, for an option that needs one. */
-        String requiredBy(String what) throws CommandFailure {
+        String require(String requiredBy) throws CommandException {
             if (reason == null || reason.isBlank()) {
-                throw CommandFailure.usage(what + " needs --reason TEXT, for the audit log; nothing was done");
+                throw CommandException.usage(requiredBy + " needs --reason TEXT, for the audit log; nothing was done");
             }
             return reason;
         }
     }
 
-    static final class Settle {
+    static final class SettleOption {
 
         @Option(
                 names = "--settle",
@@ -46,14 +46,14 @@ final class RequestOptions {
     }
 
     /** What to do on a host while its etcd is down. */
-    static final class Step {
+    static final class HookOptions {
 
         @Option(
                 names = "--between",
                 paramLabel = "NAME",
                 description = "Run the executable /etc/etcd-agent/between.d/NAME as root while etcd is down; if it"
                         + " fails, etcd is started anyway, but the restart counts as failed")
-        private @Nullable String between;
+        private @Nullable String hook;
 
         @Option(
                 names = "--reboot",
@@ -66,15 +66,15 @@ final class RequestOptions {
 
         /** The name of the step; null if etcd is only restarted. */
         @Nullable
-        String name() throws CommandFailure {
-            if (reboot && between != null) {
-                throw CommandFailure.usage("--between and --reboot cannot be used together");
+        String name() throws CommandException {
+            if (reboot && hook != null) {
+                throw CommandException.usage("--between and --reboot cannot be used together");
             }
             if (ifRequired && !reboot) {
-                throw CommandFailure.usage("--if-required needs --reboot");
+                throw CommandException.usage("--if-required needs --reboot");
             }
             if (!reboot) {
-                return between;
+                return hook;
             }
             return ifRequired ? OperationRequest.REBOOT_IF_REQUIRED : OperationRequest.REBOOT;
         }

@@ -1,8 +1,8 @@
 package io.etcdagent.ctl;
 
-import static io.etcdagent.ctl.CommandFailure.usage;
+import static io.etcdagent.ctl.CommandException.usage;
 
-import io.etcdagent.ctl.terminal.Colour;
+import io.etcdagent.ctl.terminal.Color;
 import io.etcdagent.ctl.terminal.LiveScreen;
 import io.etcdagent.ctl.terminal.Terminal;
 import io.etcdagent.protocol.GateView;
@@ -48,7 +48,7 @@ final class RolloutCommands {
     static final class RollingRestartCommand implements Subcommand {
 
         @Mixin
-        private final RequestOptions.Step step = new RequestOptions.Step();
+        private final RequestOptions.HookOptions hook = new RequestOptions.HookOptions();
 
         @Option(
                 names = "--members",
@@ -88,20 +88,21 @@ final class RolloutCommands {
         private boolean yes;
 
         @Mixin
-        private final RequestOptions.Reason reason = new RequestOptions.Reason();
+        private final RequestOptions.ReasonOption reason = new RequestOptions.ReasonOption();
 
         @Mixin
-        private final RequestOptions.Settle settle = new RequestOptions.Settle();
+        private final RequestOptions.SettleOption settle = new RequestOptions.SettleOption();
 
         @Override
-        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandFailure, IOException, InterruptedException {
+        public ExitCode run(EtcdAgentCtl ctl)
+                throws AgentException, CommandException, IOException, InterruptedException {
             if (dryRun && detach) {
                 throw usage("--detach and --dry-run cannot be used together");
             }
             RolloutRequest request = new RolloutRequest(
                     RolloutKind.RESTART,
                     reason.text(),
-                    step.name(),
+                    hook.name(),
                     settle.seconds(),
                     members(),
                     ifVersionOlderThan,
@@ -112,17 +113,17 @@ final class RolloutCommands {
         }
 
         /** Null for all members. */
-        private @Nullable List<String> members() throws CommandFailure {
+        private @Nullable List<String> members() throws CommandException {
             if (members == null) {
                 return null;
             }
             // Not split by picocli: that would turn a single comma into an empty list, which means all members.
-            List<String> named =
+            List<String> names =
                     Stream.of(members.split(",", -1)).map(String::strip).toList();
-            if (named.contains("")) {
+            if (names.contains("")) {
                 throw usage("--members contains an empty name; use for example --members etcd-1,etcd-2");
             }
-            return named;
+            return names;
         }
     }
 
@@ -147,7 +148,7 @@ final class RolloutCommands {
         }
 
         @Override
-        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandFailure {
+        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
             return show(ctl, ctl.agent().rollout());
         }
     }
@@ -165,7 +166,7 @@ final class RolloutCommands {
     static final class RolloutWatchCommand implements Subcommand {
 
         @Override
-        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandFailure, InterruptedException {
+        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException, InterruptedException {
             return watch(ctl, ctl.agent().rollout());
         }
     }
@@ -174,13 +175,13 @@ final class RolloutCommands {
     abstract static class RolloutChangeCommand implements Subcommand {
 
         @Mixin
-        private final RequestOptions.Reason reason = new RequestOptions.Reason();
+        private final RequestOptions.ReasonOption reason = new RequestOptions.ReasonOption();
 
         @Override
-        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandFailure {
+        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
             AgentClient agent = ctl.agent();
-            String seen = agent.rollout().id();
-            return show(ctl, change(agent, new RolloutChangeRequest(seen, reason.text())));
+            String rolloutId = agent.rollout().id();
+            return show(ctl, change(agent, new RolloutChangeRequest(rolloutId, reason.text())));
         }
 
         abstract RolloutView change(AgentClient agent, RolloutChangeRequest request) throws AgentException;
@@ -229,13 +230,13 @@ final class RolloutCommands {
     static final class RolloutHistoryCommand implements Subcommand {
 
         @Override
-        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandFailure {
+        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
             return ctl.print(ctl.agent().rollouts(), history -> RolloutText.history(history, ctl.now()));
         }
     }
 
     private static ExitCode show(EtcdAgentCtl ctl, RolloutView rollout) {
-        return ctl.print(rollout, shown -> RolloutText.lines(shown, ctl.now()));
+        return ctl.print(rollout, view -> RolloutText.lines(view, ctl.now()));
     }
 
     /**
@@ -243,83 +244,84 @@ final class RolloutCommands {
      * dry run, shows only the plan.
      */
     static ExitCode start(EtcdAgentCtl ctl, RolloutRequest request, boolean yes, boolean detach)
-            throws AgentException, CommandFailure, IOException, InterruptedException {
+            throws AgentException, CommandException, IOException, InterruptedException {
         if (request.dryRun()) {
             return plan(ctl, request);
         }
         if (!yes) {
-            ctl.requireAnswers();
-            if (plan(ctl, request.asDryRun()) != ExitCode.DONE) {
+            ctl.requireInteractive();
+            if (plan(ctl, request.asDryRun()) != ExitCode.OK) {
                 return ExitCode.REFUSED;
             }
             if (!ctl.terminal().confirm("Start it?")) {
-                ctl.terminal().note("nothing was started");
+                ctl.terminal().printError("nothing was started");
                 return ExitCode.FAILED;
             }
         }
-        RolloutView begun = request(ctl, request);
-        return detach ? show(ctl, begun) : watch(ctl, begun);
+        RolloutView started = request(ctl, request);
+        return detach ? show(ctl, started) : watch(ctl, started);
     }
 
-    private static ExitCode plan(EtcdAgentCtl ctl, RolloutRequest request) throws AgentException, CommandFailure {
+    private static ExitCode plan(EtcdAgentCtl ctl, RolloutRequest request) throws AgentException, CommandException {
         RolloutView plan = request(ctl, request);
         show(ctl, plan);
-        return plan.gates().stream().allMatch(GateView::passed) ? ExitCode.DONE : ExitCode.REFUSED;
+        return plan.gates().stream().allMatch(GateView::passed) ? ExitCode.OK : ExitCode.REFUSED;
     }
 
-    private static RolloutView request(EtcdAgentCtl ctl, RolloutRequest request) throws AgentException, CommandFailure {
+    private static RolloutView request(EtcdAgentCtl ctl, RolloutRequest request)
+            throws AgentException, CommandException {
         return ctl.request(
                 agent -> agent.startRollout(request, UUID.randomUUID().toString()));
     }
 
     /** Shows the progress of a rollout until it ends or is paused. */
-    private static ExitCode watch(EtcdAgentCtl ctl, RolloutView begun)
-            throws AgentException, CommandFailure, InterruptedException {
+    private static ExitCode watch(EtcdAgentCtl ctl, RolloutView started)
+            throws AgentException, CommandException, InterruptedException {
         Terminal terminal = ctl.terminal();
-        RolloutView ended;
-        if (ctl.json()) {
-            ended = follow(ctl, begun, rollout -> terminal.print(ctl.compact(rollout)), terminal::note);
-        } else if (terminal.shows()) {
+        RolloutView result;
+        if (ctl.isJson()) {
+            result = follow(ctl, started, rollout -> terminal.print(ctl.toJsonLine(rollout)), terminal::printError);
+        } else if (terminal.tty()) {
             // One line for each member, which is redrawn in place.
             try (LiveScreen screen = new LiveScreen(terminal)) {
-                ended = follow(
+                result = follow(
                         ctl,
-                        begun,
+                        started,
                         rollout -> screen.show(() -> RolloutText.frame(rollout, ctl.now())),
-                        note -> screen.note(Colour.WARN.of(note)));
+                        note -> screen.showNotice(Color.YELLOW.apply(note)));
             }
         } else {
             AtomicReference<Optional<RolloutView>> previous = new AtomicReference<>(Optional.empty());
-            ended = follow(
+            result = follow(
                     ctl,
-                    begun,
+                    started,
                     rollout -> terminal.print(
                             RolloutText.changes(previous.getAndSet(Optional.of(rollout)), rollout, ctl.now())),
-                    terminal::note);
+                    terminal::printError);
         }
-        if (!ended.id().equals(begun.id())) {
-            terminal.note("another rollout, " + ended.id() + ", replaced " + begun.id() + "; to see how " + begun.id()
-                    + " ended: etcd-agentctl rollout history");
+        if (!result.id().equals(started.id())) {
+            terminal.printError("another rollout, " + result.id() + ", replaced " + started.id() + "; to see how "
+                    + started.id() + " ended: etcd-agentctl rollout history");
             return ExitCode.FAILED;
         }
-        if (!ctl.json()) {
-            terminal.print(RolloutText.result(ended));
+        if (!ctl.isJson()) {
+            terminal.print(RolloutText.result(result));
         }
-        return ended.state() == RolloutState.SUCCEEDED ? ExitCode.DONE : ExitCode.FAILED;
+        return result.state() == RolloutState.SUCCEEDED ? ExitCode.OK : ExitCode.FAILED;
     }
 
     private static RolloutView follow(
-            EtcdAgentCtl ctl, RolloutView begun, Consumer<RolloutView> watcher, Consumer<String> notes)
-            throws AgentException, CommandFailure, InterruptedException {
+            EtcdAgentCtl ctl, RolloutView started, Consumer<RolloutView> listener, Consumer<String> statusListener)
+            throws AgentException, CommandException, InterruptedException {
         AgentClient agent = ctl.agent();
-        String interruptNotice = "The " + RolloutText.name(begun.kind())
+        String interruptNotice = "The " + RolloutText.name(started.kind())
                 + " continues without this command; to watch: etcd-agentctl rollout watch"
-                + (begun.state() == RolloutState.RUNNING ? "; to pause: etcd-agentctl rollout pause" : "");
+                + (started.state() == RolloutState.RUNNING ? "; to pause: etcd-agentctl rollout pause" : "");
         return new EventFollower<RolloutView>(
-                        () -> agent.followRollout(EtcdAgentCtl.IDLE),
-                        rollout -> rollout.isIdle() || !rollout.id().equals(begun.id()),
-                        notes,
-                        EventFollower.PATIENCE)
-                .follow(ctl.terminal(), interruptNotice, watcher);
+                        () -> agent.followRollout(EtcdAgentCtl.IDLE_TIMEOUT),
+                        rollout -> rollout.isIdle() || !rollout.id().equals(started.id()),
+                        statusListener,
+                        EventFollower.RECONNECT_TIMEOUT)
+                .follow(ctl.terminal(), interruptNotice, listener);
     }
 }

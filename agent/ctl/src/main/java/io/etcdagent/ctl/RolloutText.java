@@ -1,9 +1,9 @@
 package io.etcdagent.ctl;
 
 import static io.etcdagent.ctl.terminal.Text.member;
-import static io.etcdagent.ctl.terminal.Text.said;
+import static io.etcdagent.ctl.terminal.Text.prefixed;
 
-import io.etcdagent.ctl.terminal.Colour;
+import io.etcdagent.ctl.terminal.Color;
 import io.etcdagent.ctl.terminal.Table;
 import io.etcdagent.ctl.terminal.Text;
 import io.etcdagent.protocol.GateView;
@@ -41,7 +41,7 @@ final class RolloutText {
             lines.add("gates on this node (each member checks its own before its turn):");
             lines.addAll(GatesCommand.all(rollout.gates()));
         }
-        lines.addAll(ending(rollout));
+        lines.addAll(footer(rollout));
         return lines;
     }
 
@@ -82,13 +82,13 @@ final class RolloutText {
             lines.addAll(pause(rollout));
         }
         for (RolloutMemberView member : rollout.members()) {
-            Standing before = previous.stream()
-                    .flatMap(old -> old.members().stream())
-                    .filter(old -> old.id().equals(member.id()))
+            MemberProgress previousProgress = previous.stream()
+                    .flatMap(candidate -> candidate.members().stream())
+                    .filter(candidate -> candidate.id().equals(member.id()))
                     .findFirst()
-                    .map(Standing::of)
-                    .orElse(new Standing(RolloutMemberState.PENDING, List.of()));
-            if (!before.equals(Standing.of(member))) {
+                    .map(MemberProgress::of)
+                    .orElse(new MemberProgress(RolloutMemberState.PENDING, List.of()));
+            if (!previousProgress.equals(MemberProgress.of(member))) {
                 lines.add(change(rollout.kind(), member, now));
             }
         }
@@ -101,14 +101,14 @@ final class RolloutText {
      * @param blockers the gates that keep it from being stopped. The gates after its start are not included, because
      *     they are always closed for a moment
      */
-    private record Standing(RolloutMemberState state, List<String> blockers) {
+    private record MemberProgress(RolloutMemberState state, List<String> blockers) {
 
-        static Standing of(RolloutMemberView member) {
-            boolean checks = member.state() == RolloutMemberState.RUNNING && member.phase() == Phase.CHECK;
-            return new Standing(
+        static MemberProgress of(RolloutMemberView member) {
+            boolean checking = member.state() == RolloutMemberState.RUNNING && member.phase() == Phase.CHECK;
+            return new MemberProgress(
                     member.state(),
                     member.gates().stream()
-                            .filter(gate -> checks && !gate.passed())
+                            .filter(gate -> checking && !gate.passed())
                             .map(GateView::name)
                             .toList());
         }
@@ -116,24 +116,24 @@ final class RolloutText {
 
     private static String change(RolloutKind kind, RolloutMemberView member, Instant now) {
         boolean running = member.state() == RolloutMemberState.RUNNING;
-        String did = switch (member.state()) {
+        String action = switch (member.state()) {
             case RUNNING -> kind.wireName() + "ing";
             case SUCCEEDED -> kind.wireName() + "ed";
             case PENDING, FAILED, SKIPPED -> member.state().wireName();
         };
         String elapsed = running ? "" : elapsed(member, now);
-        return mark(member.state()) + ' ' + label(member) + ": " + did
+        return symbol(member.state()) + ' ' + label(member) + ": " + action
                 + (elapsed.isEmpty() ? "" : " (" + elapsed + ')')
-                + (running && Standing.of(member).blockers().isEmpty() ? "" : said(": ", detail(member)));
+                + (running && MemberProgress.of(member).blockers().isEmpty() ? "" : prefixed(": ", detail(member)));
     }
 
     /** The result of a rollout that was watched, its reason, and the next commands. */
     static List<String> result(RolloutView rollout) {
         List<String> lines = new ArrayList<>();
-        lines.add(colour(rollout.state())
-                .of(name(rollout.kind()) + ' ' + words(rollout.state()) + ": " + progress(rollout)));
+        lines.add(color(rollout.state())
+                .apply(name(rollout.kind()) + ' ' + describe(rollout.state()) + ": " + progress(rollout)));
         lines.addAll(pause(rollout));
-        lines.addAll(ending(rollout));
+        lines.addAll(footer(rollout));
         return lines;
     }
 
@@ -146,7 +146,7 @@ final class RolloutText {
             table.row(
                     rollout.id(),
                     rollout.kind().wireName(),
-                    colour(rollout.state()).of(rollout.state().wireName()),
+                    color(rollout.state()).apply(rollout.state().wireName()),
                     progress(rollout),
                     rollout.requestedBy(),
                     rollout.createdAt(),
@@ -169,14 +169,15 @@ final class RolloutText {
     private static String progress(RolloutView rollout) {
         int failed = rollout.membersInState(RolloutMemberState.FAILED).size();
         int skipped = rollout.membersInState(RolloutMemberState.SKIPPED).size();
-        int meant = rollout.members().size() - skipped;
+        int total = rollout.members().size() - skipped;
         boolean ended = rollout.state() == RolloutState.FAILED || rollout.state() == RolloutState.ABORTED;
-        int left = ended ? rollout.membersInState(RolloutMemberState.PENDING).size() : 0;
-        return rollout.membersInState(RolloutMemberState.SUCCEEDED).size() + " of " + meant
-                + (meant == 1 ? " member " : " members ") + rollout.kind().wireName() + "ed"
+        int remaining =
+                ended ? rollout.membersInState(RolloutMemberState.PENDING).size() : 0;
+        return rollout.membersInState(RolloutMemberState.SUCCEEDED).size() + " of " + total
+                + (total == 1 ? " member " : " members ") + rollout.kind().wireName() + "ed"
                 + (failed == 0 ? "" : ", " + failed + " failed")
                 + (skipped == 0 ? "" : ", " + skipped + " skipped")
-                + (left == 0 ? "" : ", " + left + " not attempted");
+                + (remaining == 0 ? "" : ", " + remaining + " not attempted");
     }
 
     /** The kind, the id and the state of a rollout. A plan has no id that anybody could use. */
@@ -188,10 +189,10 @@ final class RolloutText {
                 + ' '
                 + rollout.id()
                 + ' '
-                + colour(rollout.state()).of(words(rollout.state()));
+                + color(rollout.state()).apply(describe(rollout.state()));
     }
 
-    private static String words(RolloutState state) {
+    private static String describe(RolloutState state) {
         return switch (state) {
             case PLANNED, RUNNING, PAUSED -> "is " + state.wireName();
             case SUCCEEDED, FAILED -> state.wireName();
@@ -201,7 +202,7 @@ final class RolloutText {
 
     /** The same with its message, unless {@link #pause} says more. */
     private static String headline(RolloutView rollout) {
-        return state(rollout) + (rollout.pause() == null ? said(": ", rollout.message()) : "");
+        return state(rollout) + (rollout.pause() == null ? prefixed(": ", rollout.message()) : "");
     }
 
     /** Who paused it, when and why; empty if it is not paused. */
@@ -210,17 +211,17 @@ final class RolloutText {
         return pause == null
                 ? List.of()
                 : List.of(
-                        "  " + Colour.WARN.of("paused") + " at " + pause.since() + " by " + pause.pausedBy(),
+                        "  " + Color.YELLOW.apply("paused") + " at " + pause.since() + " by " + pause.pausedBy(),
                         "  reason: " + (pause.reason().isEmpty() ? "not given" : pause.reason()));
     }
 
     /** Who requested it, when, and with which options. */
     private static String request(RolloutView rollout) {
-        String options = said(" --between ", rollout.hook())
-                + said(" --if-version-older-than ", rollout.ifVersionOlderThan())
+        String options = prefixed(" --between ", rollout.hook())
+                + prefixed(" --if-version-older-than ", rollout.ifVersionOlderThan())
                 + (rollout.failureBudget() == 0 ? "" : " --failure-budget " + rollout.failureBudget());
         return "requested by " + rollout.requestedBy() + " at " + rollout.createdAt()
-                + said(", reason: ", rollout.reason())
+                + prefixed(", reason: ", rollout.reason())
                 + (options.isEmpty() ? "" : "; options:" + options);
     }
 
@@ -228,14 +229,14 @@ final class RolloutText {
         Table table = new Table();
         for (RolloutMemberView member : rollout.members()) {
             Phase phase = member.phase();
-            String standing = phase != null && member.state() == RolloutMemberState.RUNNING
+            String status = phase != null && member.state() == RolloutMemberState.RUNNING
                     ? phase.wireName()
                     : member.state().wireName();
             table.row(
-                    mark(member.state()),
+                    symbol(member.state()),
                     member.name(),
                     member.id(),
-                    colour(member.state()).of(standing),
+                    color(member.state()).apply(status),
                     elapsed(member, now),
                     detail(member));
         }
@@ -258,15 +259,15 @@ final class RolloutText {
             return member.message();
         }
         DbSizeChange space = member.dbSize();
-        return space == null ? "" : OperationCommands.freed(space);
+        return space == null ? "" : OperationCommands.describeFreedSpace(space);
     }
 
     /** The notes about the cluster, details of the members that failed, and the next commands. */
-    private static List<String> ending(RolloutView rollout) {
+    private static List<String> footer(RolloutView rollout) {
         List<String> lines = new ArrayList<>();
         rollout.notes().forEach(note -> lines.add("note: " + note));
         for (RolloutMemberView member : rollout.membersInState(RolloutMemberState.FAILED)) {
-            lines.add(Colour.BAD.of(label(member) + " failed"));
+            lines.add(Color.RED.apply(label(member) + " failed"));
             GatesCommand.notOpen(member.gates()).forEach(line -> lines.add("  " + line));
             if (!member.log().isEmpty()) {
                 lines.add("  last lines of the etcd log of " + label(member) + ':');
@@ -289,20 +290,21 @@ final class RolloutText {
                         "to abort: etcd-agentctl rollout abort");
             case FAILED, ABORTED -> {
                 // Ids are safe in a shell, but a name may contain anything.
-                String left = Stream.concat(
+                String remaining = Stream.concat(
                                 failed.stream(), rollout.membersInState(RolloutMemberState.PENDING).stream())
                         .map(RolloutMemberView::id)
                         .collect(Collectors.joining(","));
-                yield left.isEmpty() || rollout.kind() != RolloutKind.RESTART
+                yield remaining.isEmpty() || rollout.kind() != RolloutKind.RESTART
                         ? List.of()
-                        : List.of("to plan the rest: " + repeat(rollout, left).flag("--dry-run"));
+                        : List.of("to plan the rest: "
+                                + repeatCommand(rollout, remaining).flag("--dry-run"));
             }
             case SUCCEEDED, PLANNED -> List.of();
         };
     }
 
     /** The same rolling restart for other members. */
-    private static FollowUpCommand repeat(RolloutView rollout, String members) {
+    private static FollowUpCommand repeatCommand(RolloutView rollout, String members) {
         FollowUpCommand command = new FollowUpCommand("etcd-agentctl rolling-restart").option("--members", members);
         if (!OperationRequest.isRebootHook(rollout.hook())) {
             command.option("--between", rollout.hook());
@@ -334,31 +336,31 @@ final class RolloutText {
         return members.stream().map(RolloutText::label).collect(Collectors.joining(", "));
     }
 
-    private static String mark(RolloutMemberState state) {
-        String mark = switch (state) {
+    private static String symbol(RolloutMemberState state) {
+        String symbol = switch (state) {
             case PENDING -> ".";
             case RUNNING -> ">";
             case SUCCEEDED -> "+";
             case FAILED -> "x";
             case SKIPPED -> "-";
         };
-        return colour(state).of(mark);
+        return color(state).apply(symbol);
     }
 
-    private static Colour colour(RolloutMemberState state) {
+    private static Color color(RolloutMemberState state) {
         return switch (state) {
-            case PENDING, SKIPPED -> Colour.FAINT;
-            case RUNNING -> Colour.WARN;
-            case SUCCEEDED -> Colour.GOOD;
-            case FAILED -> Colour.BAD;
+            case PENDING, SKIPPED -> Color.FAINT;
+            case RUNNING -> Color.YELLOW;
+            case SUCCEEDED -> Color.GREEN;
+            case FAILED -> Color.RED;
         };
     }
 
-    private static Colour colour(RolloutState state) {
+    private static Color color(RolloutState state) {
         return switch (state) {
-            case PLANNED, RUNNING -> Colour.PLAIN;
-            case PAUSED, FAILED, ABORTED -> Colour.BAD;
-            case SUCCEEDED -> Colour.GOOD;
+            case PLANNED, RUNNING -> Color.PLAIN;
+            case PAUSED, FAILED, ABORTED -> Color.RED;
+            case SUCCEEDED -> Color.GREEN;
         };
     }
 }

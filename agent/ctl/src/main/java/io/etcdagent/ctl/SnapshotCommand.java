@@ -1,6 +1,6 @@
 package io.etcdagent.ctl;
 
-import static io.etcdagent.ctl.CommandFailure.usage;
+import static io.etcdagent.ctl.CommandException.usage;
 
 import io.etcdagent.ctl.terminal.Terminal;
 import io.etcdagent.protocol.FileSize;
@@ -30,7 +30,7 @@ import picocli.CommandLine.Parameters;
 final class SnapshotCommand implements Subcommand {
 
     private static final String CLEAR_LINE = "\r\u001b[K";
-    private static final long EVERY = TimeUnit.MILLISECONDS.toNanos(200);
+    private static final long PROGRESS_INTERVAL_NANOS = TimeUnit.MILLISECONDS.toNanos(200);
 
     @Parameters(paramLabel = "FILE", description = "The file to create")
     private String file = "";
@@ -45,31 +45,32 @@ final class SnapshotCommand implements Subcommand {
     @Option(names = "--force", description = "Replace FILE if it exists")
     private boolean force;
 
-    private long shownAt = System.nanoTime();
+    private long lastProgressNanos = System.nanoTime();
     private boolean progressShown;
 
     @Override
-    public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandFailure, IOException {
+    public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException, IOException {
         SnapshotTarget target = target();
-        target.refuseIfTaken();
-        SavedSnapshot saved;
-        try (Download download = ctl.agent().snapshot(from, EtcdAgentCtl.IDLE)) {
-            saved = target.save(download, got -> showProgress(ctl.terminal(), got, download.contentLength()));
+        target.validate();
+        SavedSnapshot result;
+        try (Download download = ctl.agent().snapshot(from, EtcdAgentCtl.IDLE_TIMEOUT)) {
+            result =
+                    target.save(download, received -> showProgress(ctl.terminal(), received, download.contentLength()));
         } catch (IOException failure) {
-            throw new CommandFailure(ExitCode.FAILED, "no snapshot was saved: " + failure.getMessage());
+            throw new CommandException(ExitCode.FAILED, "no snapshot was saved: " + failure.getMessage());
         } finally {
             if (progressShown) {
                 ctl.terminal().err().print(CLEAR_LINE);
             }
         }
         return ctl.print(
-                saved,
-                done -> List.of(
-                        "saved " + done.file() + ": " + FileSize.format(done.bytes()) + ", verified",
-                        "sha256 " + done.sha256()));
+                result,
+                snapshot -> List.of(
+                        "saved " + snapshot.file() + ": " + FileSize.format(snapshot.bytes()) + ", verified",
+                        "sha256 " + snapshot.sha256()));
     }
 
-    private SnapshotTarget target() throws CommandFailure {
+    private SnapshotTarget target() throws CommandException {
         if (file.isEmpty()) {
             throw usage("FILE must not be empty");
         }
@@ -80,20 +81,20 @@ final class SnapshotCommand implements Subcommand {
     }
 
     /** Shows the progress, but only on a terminal. */
-    private void showProgress(Terminal terminal, long got, long total) {
-        if (terminal.shows() && System.nanoTime() - shownAt > EVERY) {
-            shownAt = System.nanoTime();
+    private void showProgress(Terminal terminal, long received, long total) {
+        if (terminal.tty() && System.nanoTime() - lastProgressNanos > PROGRESS_INTERVAL_NANOS) {
+            lastProgressNanos = System.nanoTime();
             progressShown = true;
             terminal.err()
-                    .print(CLEAR_LINE + FileSize.format(got) + " of " + FileSize.format(total) + ", "
-                            + got * 100 / total + " %");
+                    .print(CLEAR_LINE + FileSize.format(received) + " of " + FileSize.format(total) + ", "
+                            + received * 100 / total + " %");
             terminal.err().flush();
         }
     }
 
     @Override
-    public Optional<String> next(AgentException end) {
-        return end instanceof AgentProblemException problem
+    public Optional<String> next(AgentException failure) {
+        return failure instanceof AgentProblemException problem
                         && problem.kind() == AgentProblemException.Kind.UNAVAILABLE
                         && from.isEmpty()
                 ? Optional.of("to save the data of another member: etcd-agentctl snapshot --from MEMBER FILE")

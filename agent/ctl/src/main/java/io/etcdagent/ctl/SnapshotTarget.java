@@ -1,6 +1,6 @@
 package io.etcdagent.ctl;
 
-import static io.etcdagent.ctl.CommandFailure.usage;
+import static io.etcdagent.ctl.CommandException.usage;
 
 import io.etcdagent.datadir.backend.SnapshotChecksum;
 import io.etcdagent.protocol.SavedSnapshot;
@@ -25,8 +25,8 @@ import java.util.function.LongConsumer;
  */
 final class SnapshotTarget {
 
-    private static final int PIECE = 64 * 1024;
-    private static final int SMALLEST_PAGE = 512;
+    private static final int BUFFER_SIZE = 64 * 1024;
+    private static final int MIN_PAGE_SIZE = 512;
 
     private final Path file;
     private final Path directory;
@@ -43,7 +43,7 @@ final class SnapshotTarget {
     }
 
     /** Refuses a file that cannot be created, before the agent is asked for a snapshot. */
-    void refuseIfTaken() throws CommandFailure, IOException {
+    void validate() throws CommandException, IOException {
         if (Files.isDirectory(file)) {
             throw usage(file + " is a directory; choose a file name");
         }
@@ -75,42 +75,42 @@ final class SnapshotTarget {
     SavedSnapshot save(Download download, LongConsumer progress) throws AgentException, IOException {
         long bytes = download.contentLength();
         // The backend file is a whole number of pages.
-        if (bytes <= SnapshotChecksum.BYTES || bytes % SMALLEST_PAGE != SnapshotChecksum.BYTES) {
+        if (bytes <= SnapshotChecksum.BYTES || bytes % MIN_PAGE_SIZE != SnapshotChecksum.BYTES) {
             throw new IOException("it has " + bytes + " bytes, which is not a complete snapshot");
         }
-        long free = Files.getFileStore(directory).getUsableSpace();
-        if (free < bytes) {
-            throw new IOException("it needs " + bytes + " bytes, but " + directory + " has only " + free
+        long freeBytes = Files.getFileStore(directory).getUsableSpace();
+        if (freeBytes < bytes) {
+            throw new IOException("it needs " + bytes + " bytes, but " + directory + " has only " + freeBytes
                     + " free; free some space, or use another disk");
         }
-        Path part = Files.createTempFile(
+        Path tempFile = Files.createTempFile(
                 directory,
                 "." + file.getFileName() + ".",
                 ".part",
                 PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rw-------")));
-        InterruptHook interrupted = new InterruptHook(() -> deleteQuietly(part));
+        InterruptHook interruptHook = new InterruptHook(() -> deleteQuietly(tempFile));
         try {
-            String sha256 = write(download, part, progress);
-            publish(part);
+            String sha256 = write(download, tempFile, progress);
+            publish(tempFile);
             return new SavedSnapshot(file.toString(), bytes, sha256);
         } finally {
-            deleteQuietly(part);
-            interrupted.remove();
+            deleteQuietly(tempFile);
+            interruptHook.remove();
         }
     }
 
     /** Returns the SHA-256 of all that was written, in hexadecimal. */
-    private static String write(Download download, Path part, LongConsumer progress)
+    private static String write(Download download, Path tempFile, LongConsumer progress)
             throws AgentException, IOException {
         SnapshotChecksum checksum = new SnapshotChecksum(download.contentLength() - SnapshotChecksum.BYTES);
-        long got = 0;
-        byte[] piece = new byte[PIECE];
-        try (FileOutputStream out = new FileOutputStream(part.toFile())) {
-            for (int length = download.read(piece); length >= 0; length = download.read(piece)) {
-                out.write(piece, 0, length);
-                checksum.update(ByteBuffer.wrap(piece, 0, length));
-                got += length;
-                progress.accept(got);
+        long received = 0;
+        byte[] buffer = new byte[BUFFER_SIZE];
+        try (FileOutputStream out = new FileOutputStream(tempFile.toFile())) {
+            for (int length = download.read(buffer); length >= 0; length = download.read(buffer)) {
+                out.write(buffer, 0, length);
+                checksum.update(ByteBuffer.wrap(buffer, 0, length));
+                received += length;
+                progress.accept(received);
             }
             out.getFD().sync();
         }
@@ -121,29 +121,29 @@ final class SnapshotTarget {
         return checksum.ofWhole();
     }
 
-    private void publish(Path part) throws IOException {
+    private void publish(Path tempFile) throws IOException {
         if (force) {
-            Files.move(part, file, StandardCopyOption.ATOMIC_MOVE);
+            Files.move(tempFile, file, StandardCopyOption.ATOMIC_MOVE);
         } else {
-            moveUnlessTaken(part);
+            moveIfAbsent(tempFile);
         }
-        try (FileChannel synced = FileChannel.open(directory, StandardOpenOption.READ)) {
-            synced.force(true);
+        try (FileChannel channel = FileChannel.open(directory, StandardOpenOption.READ)) {
+            channel.force(true);
         }
     }
 
     /** Unlike an atomic move, this one replaces nothing. */
-    private void moveUnlessTaken(Path part) throws IOException {
+    private void moveIfAbsent(Path tempFile) throws IOException {
         try {
-            Files.move(part, file);
+            Files.move(tempFile, file);
         } catch (FileAlreadyExistsException e) {
             throw new IOException(file + " was created in the meantime and is not replaced without --force", e);
         }
     }
 
-    private static void deleteQuietly(Path part) {
+    private static void deleteQuietly(Path tempFile) {
         try {
-            Files.deleteIfExists(part);
+            Files.deleteIfExists(tempFile);
         } catch (IOException e) {
             // Its name ends with .part, so nobody takes it for a snapshot.
             return;

@@ -1,8 +1,8 @@
 package io.etcdagent.ctl;
 
-import static io.etcdagent.ctl.CommandFailure.usage;
+import static io.etcdagent.ctl.CommandException.usage;
 
-import io.etcdagent.ctl.terminal.Colour;
+import io.etcdagent.ctl.terminal.Color;
 import io.etcdagent.datadir.MemberFiles;
 import io.etcdagent.datadir.wal.LockTable;
 import io.etcdagent.datadir.wal.WalDamage;
@@ -57,20 +57,20 @@ final class WalCommand {
     /** Reads a log and prints the result. */
     @FunctionalInterface
     private interface Reading {
-        ExitCode of(MemberFiles where) throws IOException, CommandFailure;
+        ExitCode of(MemberFiles files) throws IOException, CommandException;
     }
 
-    private ExitCode read(EtcdAgentCtl ctl, Reading reading) throws CommandFailure {
-        ctl.agentOptions.refuseAnotherHost();
+    private ExitCode read(EtcdAgentCtl ctl, Reading reading) throws CommandException {
+        ctl.agentOptions.requireLocalHost();
         try {
             return reading.of(MemberFiles.of(directory, Optional.ofNullable(walDirectory)));
         } catch (NoSuchFileException e) {
             throw usage(e.getFile() + ": " + (e.getReason() == null ? "it does not exist" : e.getReason()));
         } catch (AccessDeniedException e) {
-            throw new CommandFailure(
+            throw new CommandException(
                     ExitCode.FAILED, "no permission to read " + e.getFile() + "; run this as root or as etcd's user");
         } catch (IOException e) {
-            throw new CommandFailure(ExitCode.FAILED, "the log cannot be read: " + e.getMessage());
+            throw new CommandException(ExitCode.FAILED, "the log cannot be read: " + e.getMessage());
         }
     }
 
@@ -81,48 +81,48 @@ final class WalCommand {
     final class WalSummaryCommand implements Subcommand {
 
         @Override
-        public ExitCode run(EtcdAgentCtl ctl) throws CommandFailure {
-            return read(ctl, where -> {
-                WalSummary summary = WalSummary.of(where, LockTable.ofKernel(), () -> {});
+        public ExitCode run(EtcdAgentCtl ctl) throws CommandException {
+            return read(ctl, files -> {
+                WalSummary summary = WalSummary.of(files, LockTable.ofKernel(), () -> {});
                 ctl.print(summary, WalSummaryCommand::lines);
-                return summary.damage().isEmpty() ? ExitCode.DONE : ExitCode.FAILED;
+                return summary.damage().isEmpty() ? ExitCode.OK : ExitCode.FAILED;
             });
         }
 
-        private static List<String> lines(WalSummary log) {
+        private static List<String> lines(WalSummary wal) {
             List<String> lines = new ArrayList<>();
-            lines.add("log in " + log.directory() + (log.running() ? ", in use by etcd" : ""));
+            lines.add("log in " + wal.directory() + (wal.running() ? ", in use by etcd" : ""));
             lines.add("  member  "
-                    + log.memberId()
-                            .flatMap(member -> log.clusterId().map(cluster -> member + " of cluster " + cluster))
+                    + wal.memberId()
+                            .flatMap(member -> wal.clusterId().map(cluster -> member + " of cluster " + cluster))
                             .orElse("unknown: the record with its ID could not be read"));
             lines.add(
-                    "  entries " + log.entries().map(WalSummaryCommand::entries).orElse("none"));
+                    "  entries " + wal.entries().map(WalSummaryCommand::entries).orElse("none"));
             lines.add("  state   "
-                    + log.hardState()
+                    + wal.hardState()
                             .map(state -> "term " + index(state.term()) + ", voted for "
                                     + (state.vote().equals("0") ? "nobody" : state.vote()) + ", committed up to "
                                     + index(state.commit()))
                             .orElse("none: it never voted, and no entry is known to be committed"));
-            lines.add("  end     " + log.endsAt().segment() + " at byte "
-                    + log.endsAt().offset());
+            lines.add("  end     " + wal.endsAt().segment() + " at byte "
+                    + wal.endsAt().offset());
             lines.add("  start   "
-                    + (log.possible()
+                    + (wal.possible()
                             ? "etcd replays the log from "
-                                    + log.startSnapshot()
+                                    + wal.startSnapshot()
                                             .map(name -> "snapshot " + name)
                                             .orElse("the first entry")
-                                    + ", up to entry " + index(log.startsUpTo())
-                            : Colour.BAD.of("etcd cannot start from this") + "; see below"));
-            log.damage().forEach(damage -> lines.addAll(damage(damage)));
-            if (log.running()) {
+                                    + ", up to entry " + index(wal.startsUpTo())
+                            : Color.RED.apply("etcd cannot start from this") + "; see below"));
+            wal.damage().forEach(damage -> lines.addAll(damage(damage)));
+            if (wal.running()) {
                 return lines;
             }
-            if (log.damage().stream().anyMatch(damage -> damage.etcd() == Etcd.CUTS_OFF)) {
+            if (wal.damage().stream().anyMatch(damage -> damage.etcd() == Etcd.CUTS_OFF)) {
                 lines.add("  confirmed writes may be lost");
                 lines.add("  next: before you start etcd: etcd-agentctl diagnose");
             }
-            if (!log.possible()) {
+            if (!wal.possible()) {
                 lines.add("  next: do not change these files; look for disk errors: dmesg -T | tail -50");
                 lines.add("  next: etcd-agentctl diagnose; to replace the member: etcd-agentctl recover --dry-run");
             }
@@ -137,14 +137,14 @@ final class WalCommand {
 
     /** Describes the damage, its place, and what etcd does about it. */
     private static List<String> damage(WalDamage damage) {
-        Colour colour = damage.etcd() == Etcd.REFUSES ? Colour.BAD : Colour.WARN;
+        Color color = damage.etcd() == Etcd.REFUSES ? Color.RED : Color.YELLOW;
         String meaning = switch (damage.etcd()) {
             case CUTS_OFF ->
                 "etcd treats this as a write cut off by a crash: it removes the incomplete end when it starts";
             case REFUSES -> "etcd does not start with this";
             case PASSES_OVER -> "etcd moves this file aside and starts without it";
         };
-        return List.of(colour.of(damage.kind().word()) + ": " + damage, "  " + meaning);
+        return List.of(color.apply(damage.kind().word()) + ": " + damage, "  " + meaning);
     }
 
     private static String index(long index) {

@@ -1,6 +1,6 @@
 package io.etcdagent.ctl;
 
-import io.etcdagent.ctl.terminal.Colour;
+import io.etcdagent.ctl.terminal.Color;
 import io.etcdagent.ctl.terminal.KeyFormat;
 import io.etcdagent.datadir.KubernetesObject;
 import io.etcdagent.protocol.InspectLine;
@@ -33,7 +33,7 @@ final class WatchCommand implements Subcommand {
     private static final Pattern PLAIN = Pattern.compile("[\\w./:@%+=,-]+");
 
     /** How many bytes of a value to show, unless all of it was requested. */
-    private static final int VALUE_SHOWN = 80;
+    private static final int MAX_VALUE_BYTES_SHOWN = 80;
 
     @Parameters(paramLabel = "PREFIX", description = "Only keys with this prefix; '' for all")
     private String prefix = "";
@@ -48,16 +48,16 @@ final class WatchCommand implements Subcommand {
     private long next;
 
     @Override
-    public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandFailure {
-        DataQuery all = DataQuery.all().prefix(DataCommands.typed(prefix));
-        DataQuery query = revision == null ? all : all.revision(revision);
-        try (DataStream events = ctl.agent().watch(query, EtcdAgentCtl.IDLE)) {
+    public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
+        DataQuery baseQuery = DataQuery.all().prefix(DataCommands.parseKey(prefix));
+        DataQuery query = revision == null ? baseQuery : baseQuery.revision(revision);
+        try (DataStream events = ctl.agent().watch(query, EtcdAgentCtl.IDLE_TIMEOUT)) {
             next = revision == null ? events.header().revision() + 1 : revision;
             InspectLine line = InspectLine.of(events.header());
             while (true) {
                 EventView event = line.event();
-                if (ctl.json()) {
-                    ctl.terminal().line(ctl.compact(line));
+                if (ctl.isJson()) {
+                    ctl.terminal().line(ctl.toJsonLine(line));
                 } else if (event != null) {
                     ctl.terminal().line(text(event));
                 }
@@ -66,7 +66,7 @@ final class WatchCommand implements Subcommand {
                     next = event.key().modRevision();
                 }
                 if (line.trailer() != null) {
-                    return ExitCode.DONE;
+                    return ExitCode.OK;
                 }
                 line = events.next();
             }
@@ -77,7 +77,7 @@ final class WatchCommand implements Subcommand {
         KeyView key = event.key();
         boolean deleted = event.kind() == EventKind.DELETE;
         return "%10d  ".formatted(key.modRevision())
-                + (deleted ? Colour.BAD.of("DELETE") : Colour.GOOD.of("PUT   ")) + "  "
+                + (deleted ? Color.RED.apply("DELETE") : Color.GREEN.apply("PUT   ")) + "  "
                 + KeyPrinter.text(key.name())
                 + (deleted ? "" : "  " + value(key));
     }
@@ -86,11 +86,11 @@ final class WatchCommand implements Subcommand {
         byte[] value = KeyPrinter.value(key);
         Optional<KubernetesObject> object = KubernetesObject.of(value);
         if (object.isPresent() && !full) {
-            return key.size() + " bytes of " + KeyPrinter.words(object.get());
+            return key.size() + " bytes of " + KeyPrinter.describe(object.get());
         }
-        return full || value.length <= VALUE_SHOWN
+        return full || value.length <= MAX_VALUE_BYTES_SHOWN
                 ? KeyFormat.text(value)
-                : KeyFormat.text(Arrays.copyOf(value, VALUE_SHOWN)) + "... (" + key.size() + " bytes)";
+                : KeyFormat.text(Arrays.copyOf(value, MAX_VALUE_BYTES_SHOWN)) + "... (" + key.size() + " bytes)";
     }
 
     /**
@@ -98,11 +98,11 @@ final class WatchCommand implements Subcommand {
      * some twice than never.
      */
     @Override
-    public Optional<String> next(AgentException end) {
-        boolean gone =
-                end instanceof AgentProblemException problem && problem.kind() == AgentProblemException.Kind.COMPACTED;
+    public Optional<String> next(AgentException failure) {
+        boolean compacted = failure instanceof AgentProblemException problem
+                && problem.kind() == AgentProblemException.Kind.COMPACTED;
         String word = PLAIN.matcher(prefix).matches() ? prefix : "'" + prefix.replace("'", "'\\''") + "'";
-        if (gone) {
+        if (compacted) {
             return Optional.of("to watch from now on: etcd-agentctl watch " + word);
         }
         if (next == 0) {

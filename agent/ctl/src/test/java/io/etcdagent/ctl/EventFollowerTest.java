@@ -28,11 +28,12 @@ class EventFollowerTest {
                 new Terminal(System.out, System.err, new BufferedReader(new StringReader("")), false, false, false);
         List<String> notes = new ArrayList<>();
         EventFollower<RolloutView> follower = new EventFollower<>(
-                () -> agent.followRollout(EtcdAgentCtl.IDLE), RolloutView::isIdle, notes::add, Duration.ZERO);
+                () -> agent.followRollout(EtcdAgentCtl.IDLE_TIMEOUT), RolloutView::isIdle, notes::add, Duration.ZERO);
 
-        CommandFailure given = assertThrows(CommandFailure.class, () -> follower.follow(terminal, "", rollout -> {}));
+        CommandException given =
+                assertThrows(CommandException.class, () -> follower.follow(terminal, "", rollout -> {}));
 
-        assertEquals(ExitCode.UNREACHABLE, given.code());
+        assertEquals(ExitCode.UNREACHABLE, given.exitCode());
         assertEquals(1, notes.size(), notes.toString());
     }
 }

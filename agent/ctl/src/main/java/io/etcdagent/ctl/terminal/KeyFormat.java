@@ -10,7 +10,7 @@ import java.util.regex.Pattern;
 /** Formats keys and values, which are bytes and may not be text. */
 public final class KeyFormat {
 
-    private static final HexFormat DIGITS = HexFormat.of();
+    private static final HexFormat HEX = HexFormat.of();
     private static final Pattern ESCAPE = Pattern.compile("\\\\(\\\\|[nrt]|x\\p{XDigit}{2}|)");
 
     private KeyFormat() {}
@@ -21,38 +21,38 @@ public final class KeyFormat {
      * {@code \t}, and all other bytes as {@code \xNN}.
      */
     public static String text(byte[] bytes) {
-        StringBuilder text = new StringBuilder(bytes.length + 16);
-        int at = 0;
-        while (at < bytes.length) {
-            int length = characterLength(bytes, at);
-            switch (bytes[at]) {
-                case '\\' -> text.append("\\\\");
-                case '\n' -> text.append("\\n");
-                case '\r' -> text.append("\\r");
-                case '\t' -> text.append("\\t");
+        StringBuilder format = new StringBuilder(bytes.length + 16);
+        int index = 0;
+        while (index < bytes.length) {
+            int length = characterLength(bytes, index);
+            switch (bytes[index]) {
+                case '\\' -> format.append("\\\\");
+                case '\n' -> format.append("\\n");
+                case '\r' -> format.append("\\r");
+                case '\t' -> format.append("\\t");
                 default -> {
-                    if (bytes[at] >= ' ' && bytes[at] < 0x7f) {
-                        text.append((char) bytes[at]);
+                    if (bytes[index] >= ' ' && bytes[index] < 0x7f) {
+                        format.append((char) bytes[index]);
                     } else {
-                        appendCharacter(text, Arrays.copyOfRange(bytes, at, at + length));
+                        appendCharacter(format, Arrays.copyOfRange(bytes, index, index + length));
                     }
                 }
             }
-            at += length;
+            index += length;
         }
-        return text.toString();
+        return format.toString();
     }
 
     /** The length in bytes of the character that begins there; 1 if there is no valid character. */
-    private static int characterLength(byte[] bytes, int at) {
-        int first = bytes[at] & 0xff;
+    private static int characterLength(byte[] bytes, int index) {
+        int first = bytes[index] & 0xff;
         int length = first < 0xc0 ? 1 : first < 0xe0 ? 2 : first < 0xf0 ? 3 : 4;
-        if (length == 1 || at + length > bytes.length) {
+        if (length == 1 || index + length > bytes.length) {
             return 1;
         }
         // Invalid UTF-8 is decoded to a replacement character, which has other bytes.
-        byte[] character = new String(bytes, at, length, StandardCharsets.UTF_8).getBytes(StandardCharsets.UTF_8);
-        return Arrays.equals(character, 0, character.length, bytes, at, at + length) ? length : 1;
+        byte[] character = new String(bytes, index, length, StandardCharsets.UTF_8).getBytes(StandardCharsets.UTF_8);
+        return Arrays.equals(character, 0, character.length, bytes, index, index + length) ? length : 1;
     }
 
     private static void appendCharacter(StringBuilder text, byte[] bytes) {
@@ -62,7 +62,7 @@ public final class KeyFormat {
             return;
         }
         for (byte b : bytes) {
-            text.append("\\x").append(DIGITS.toHexDigits(b));
+            text.append("\\x").append(HEX.toHexDigits(b));
         }
     }
 
@@ -70,8 +70,8 @@ public final class KeyFormat {
      * Whether a character is safe to print. Format characters can change the direction of the text after them, and hide
      * it.
      */
-    static boolean isPrintable(int point) {
-        return switch (Character.getType(point)) {
+    static boolean isPrintable(int codePoint) {
+        return switch (Character.getType(codePoint)) {
             case Character.CONTROL,
                     Character.FORMAT,
                     Character.SURROGATE,
@@ -89,22 +89,22 @@ public final class KeyFormat {
      * @throws IllegalArgumentException for a backslash that begins no known escape
      */
     public static byte[] bytes(String text) {
-        ByteArrayOutputStream bytes = new ByteArrayOutputStream();
+        ByteArrayOutputStream parse = new ByteArrayOutputStream();
         int end = 0;
         for (Matcher escape = ESCAPE.matcher(text); escape.find(); end = escape.end()) {
-            bytes.writeBytes(text.substring(end, escape.start()).getBytes(StandardCharsets.UTF_8));
-            String meant = escape.group(1);
-            bytes.write(
-                    switch (meant) {
+            parse.writeBytes(text.substring(end, escape.start()).getBytes(StandardCharsets.UTF_8));
+            String sequence = escape.group(1);
+            parse.write(
+                    switch (sequence) {
                         case "\\" -> '\\';
                         case "n" -> '\n';
                         case "r" -> '\r';
                         case "t" -> '\t';
                         case "" -> throw new IllegalArgumentException("unknown escape after a backslash");
-                        default -> HexFormat.fromHexDigits(meant, 1, 3);
+                        default -> HexFormat.fromHexDigits(sequence, 1, 3);
                     });
         }
-        bytes.writeBytes(text.substring(end).getBytes(StandardCharsets.UTF_8));
-        return bytes.toByteArray();
+        parse.writeBytes(text.substring(end).getBytes(StandardCharsets.UTF_8));
+        return parse.toByteArray();
     }
 }

@@ -19,15 +19,15 @@ public final class LiveScreen implements AutoCloseable {
     private static final String WRAP = "\u001b[?7h";
     private static final String CLEAR_DOWN = "\u001b[J";
 
-    private static final long SECOND = 1000;
+    private static final long REFRESH_INTERVAL_MILLIS = 1000;
 
     private final Terminal terminal;
-    private final Timer ticker = new Timer("screen", true);
+    private final Timer timer = new Timer("screen", true);
 
     // Guarded by this object's monitor, as is the terminal.
     private Supplier<List<String>> frame = List::of;
     private Optional<String> notice = Optional.empty();
-    private int drawn;
+    private int drawnLines;
     private boolean closed;
 
     public LiveScreen(Terminal terminal) {
@@ -38,7 +38,7 @@ public final class LiveScreen implements AutoCloseable {
                 draw();
             }
         };
-        ticker.scheduleAtFixedRate(tick, SECOND, SECOND);
+        timer.scheduleAtFixedRate(tick, REFRESH_INTERVAL_MILLIS, REFRESH_INTERVAL_MILLIS);
     }
 
     /** Replaces the lines. The supplier is called at once, and again every second. */
@@ -49,7 +49,7 @@ public final class LiveScreen implements AutoCloseable {
     }
 
     /** Shows a line below the others until there are new ones. */
-    public synchronized void note(String line) {
+    public synchronized void showNotice(String line) {
         notice = Optional.of(line);
         draw();
     }
@@ -59,18 +59,18 @@ public final class LiveScreen implements AutoCloseable {
             return;
         }
         StringBuilder text = new StringBuilder(NO_WRAP);
-        if (drawn > 0) {
-            text.append("\u001b[").append(drawn).append('A');
+        if (drawnLines > 0) {
+            text.append("\u001b[").append(drawnLines).append('A');
         }
         text.append('\r').append(CLEAR_DOWN);
         // The cursor stays below the frame, on a line of its own.
         List<String> lines =
                 Stream.concat(frame.get().stream(), notice.stream()).toList();
         lines.forEach(
-                line -> text.append(Colour.painted(line, terminal.colours())).append('\n'));
+                line -> text.append(Color.render(line, terminal.colorEnabled())).append('\n'));
         terminal.out().print(text.append(WRAP));
         terminal.out().flush();
-        drawn = lines.size();
+        drawnLines = lines.size();
     }
 
     /** Draws a last time, and leaves the lines on the terminal. */
@@ -78,6 +78,6 @@ public final class LiveScreen implements AutoCloseable {
     public synchronized void close() {
         draw();
         closed = true;
-        ticker.cancel();
+        timer.cancel();
     }
 }

@@ -21,24 +21,24 @@ import org.jspecify.annotations.Nullable;
  */
 public final class StandardOutput extends OutputStream {
 
-    private static final int BUFFER = 64 * 1024;
+    private static final int BUFFER_SIZE = 64 * 1024;
 
-    private static final int FORMAT = 0xF000;
-    private static final int FIFO = 0x1000;
-    private static final int SOCKET = 0xC000;
-    private static final int NONBLOCKING = 0x800;
+    private static final int S_IFMT = 0xF000;
+    private static final int S_IFIFO = 0x1000;
+    private static final int S_IFSOCK = 0xC000;
+    private static final int O_NONBLOCK = 0x800;
 
     private final OutputStream descriptor = new FileOutputStream(FileDescriptor.out);
     private @Nullable IOException failure;
 
     /** Returns a stream that prints to this output. It uses UTF-8 for keys, whatever the operator's locale. */
-    PrintStream printing() {
-        return new PrintStream(new BufferedOutputStream(this, BUFFER), false, StandardCharsets.UTF_8);
+    PrintStream newPrintStream() {
+        return new PrintStream(new BufferedOutputStream(this, BUFFER_SIZE), false, StandardCharsets.UTF_8);
     }
 
     @Override
-    public void write(int one) throws IOException {
-        write(new byte[] {(byte) one}, 0, 1);
+    public void write(int b) throws IOException {
+        write(new byte[] {(byte) b}, 0, 1);
     }
 
     @Override
@@ -55,8 +55,8 @@ public final class StandardOutput extends OutputStream {
     }
 
     /** Why some of the output was lost; empty if nothing was lost, or if the reader wanted no more. */
-    public Optional<String> loss() {
-        return failure == null || leadsToReader()
+    public Optional<String> writeError() {
+        return failure == null || isBlockingPipe()
                 ? Optional.empty()
                 : Optional.of(String.valueOf(failure.getMessage()));
     }
@@ -66,11 +66,11 @@ public final class StandardOutput extends OutputStream {
      * its message is in the operator's language. But a write to a blocking pipe or socket fails only if nobody reads
      * any more.
      */
-    private static boolean leadsToReader() {
+    private static boolean isBlockingPipe() {
         try {
             int mode = (Integer) Files.getAttribute(Path.of("/proc/self/fd/1"), "unix:mode");
-            int format = mode & FORMAT;
-            return (format == FIFO || format == SOCKET) && (flags() & NONBLOCKING) == 0;
+            int fileType = mode & S_IFMT;
+            return (fileType == S_IFIFO || fileType == S_IFSOCK) && (flags() & O_NONBLOCK) == 0;
         } catch (IOException e) {
             return false;
         }
@@ -83,7 +83,7 @@ public final class StandardOutput extends OutputStream {
                     .findFirst()
                     .map(line ->
                             Integer.parseInt(line.substring("flags:".length()).strip(), 8))
-                    .orElse(NONBLOCKING);
+                    .orElse(O_NONBLOCK);
         }
     }
 }

@@ -7,14 +7,14 @@ import java.util.stream.Stream;
 /** A table with aligned columns. */
 public final class Table {
 
-    private static final String GAP = "  ";
+    private static final String COLUMN_SEPARATOR = "  ";
 
     private final List<List<String>> rows = new ArrayList<>();
 
     /** A table with these headings, or without any heading row if there are none. */
     public Table(String... headings) {
         if (headings.length > 0) {
-            rows.add(Stream.of(headings).map(Colour.STRONG::of).toList());
+            rows.add(Stream.of(headings).map(Color.BOLD::apply).toList());
         }
     }
 
@@ -27,7 +27,7 @@ public final class Table {
         List<Integer> widths = new ArrayList<>();
         for (List<String> row : rows) {
             for (int column = 0; column < row.size(); column++) {
-                int width = Colour.width(row.get(column));
+                int width = Color.width(row.get(column));
                 if (column == widths.size()) {
                     widths.add(width);
                 } else {
@@ -47,8 +47,8 @@ public final class Table {
         for (int column = 0; column < last; column++) {
             String field = row.get(column);
             line.append(field)
-                    .append(" ".repeat(widths.get(column) - Colour.width(field)))
-                    .append(GAP);
+                    .append(" ".repeat(widths.get(column) - Color.width(field)))
+                    .append(COLUMN_SEPARATOR);
         }
         return line.append(row.get(last)).toString();
     }

@@ -13,24 +13,24 @@ import java.util.Map;
 import java.util.Optional;
 
 /**
- * The input and output of a command. Text from others can be printed as it is, because {@link Colour#painted} makes it
+ * The input and output of a command. Text from others can be printed as it is, because {@link Color#render} makes it
  * safe for a terminal.
  *
- * @param asks whether there is an operator who can answer questions
- * @param shows whether the output is a terminal, on which lines can be redrawn
+ * @param interactive whether there is an operator who can answer questions
+ * @param tty whether the output is a terminal, on which lines can be redrawn
  */
 public record Terminal(
-        PrintStream out, PrintStream err, BufferedReader in, boolean asks, boolean shows, boolean colours) {
+        PrintStream out, PrintStream err, BufferedReader in, boolean interactive, boolean tty, boolean colorEnabled) {
 
-    public static Terminal ofProcess(Map<String, String> environment, StandardOutput output) {
-        boolean shows = isTerminal(1) && !"dumb".equals(environment.get("TERM"));
+    public static Terminal fromEnvironment(Map<String, String> environment, StandardOutput output) {
+        boolean tty = isTerminal(1) && !"dumb".equals(environment.get("TERM"));
         return new Terminal(
-                output.printing(),
+                output.newPrintStream(),
                 System.err,
                 new BufferedReader(new InputStreamReader(System.in, Charset.defaultCharset())),
                 isTerminal(0) && isTerminal(2),
-                shows,
-                shows && environment.getOrDefault("NO_COLOR", "").isEmpty());
+                tty,
+                tty && environment.getOrDefault("NO_COLOR", "").isEmpty());
     }
 
     /**
@@ -57,27 +57,27 @@ public record Terminal(
     }
 
     /** Prints a line without flushing it, for commands that print many. */
-    public void line(String line) {
+    public void line(String printBuffered) {
         // One array, because a PrintStream handles each text and each line break with much more effort.
-        out.writeBytes((Colour.painted(line, colours) + '\n').getBytes(StandardCharsets.UTF_8));
+        out.writeBytes((Color.render(printBuffered, colorEnabled) + '\n').getBytes(StandardCharsets.UTF_8));
     }
 
     /** Prints a message apart from the answer, to standard error. */
-    public void note(String line) {
-        err.println(Colour.painted(line, colours && asks));
+    public void printError(String line) {
+        err.println(Color.render(line, colorEnabled && interactive));
         err.flush();
     }
 
     /** Asks a question. Any answer except yes means no. */
     public boolean confirm(String question) throws IOException {
-        return ask(question + " [y/N]")
+        return prompt(question + " [y/N]")
                 .filter(answer -> answer.equalsIgnoreCase("y") || answer.equalsIgnoreCase("yes"))
                 .isPresent();
     }
 
     /** Asks for a line; empty at the end of the input. */
-    public Optional<String> ask(String question) throws IOException {
-        err.print(Colour.painted(question, false) + ' ');
+    public Optional<String> prompt(String question) throws IOException {
+        err.print(Color.render(question, false) + ' ');
         err.flush();
         return Optional.ofNullable(in.readLine()).map(String::strip);
     }

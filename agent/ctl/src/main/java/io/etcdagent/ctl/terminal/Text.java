@@ -13,8 +13,8 @@ public final class Text {
     private Text() {}
 
     /** The text after its label; empty if there is no text. */
-    public static String said(String label, @Nullable String text) {
-        return text == null || text.isEmpty() ? "" : label + text;
+    public static String prefixed(String prefix, @Nullable String text) {
+        return text == null || text.isEmpty() ? "" : prefix + text;
     }
 
     /** A member as operators know it: its name, and its id as etcd prints it. */

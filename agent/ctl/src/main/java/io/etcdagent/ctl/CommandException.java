@@ -3,15 +3,15 @@ package io.etcdagent.ctl;
 /**
  * Ends a command early, with an exit status and a message for the operator. There is no message if the code is DONE.
  */
-final class CommandFailure extends Exception {
+final class CommandException extends Exception {
 
     private static final long serialVersionUID = 1;
 
-    private final ExitCode code;
+    private final ExitCode exitCode;
     private final String next;
 
-    CommandFailure(ExitCode code, String message) {
-        this(code, message, "");
+    CommandException(ExitCode exitCode, String message) {
+        this(exitCode, message, "");
     }
 
     /**
@@ -19,19 +19,19 @@ final class CommandFailure extends Exception {
      *
      * @param next what to do now, with the command for it; may be empty
      */
-    CommandFailure(ExitCode code, String message, String next) {
+    CommandException(ExitCode exitCode, String message, String next) {
         super(message);
-        this.code = code;
+        this.exitCode = exitCode;
         this.next = next;
     }
 
     /** For options that make no sense together, or with a bad value. */
-    static CommandFailure usage(String message) {
-        return new CommandFailure(ExitCode.USAGE, message);
+    static CommandException usage(String message) {
+        return new CommandException(ExitCode.USAGE, message);
     }
 
-    ExitCode code() {
-        return code;
+    ExitCode exitCode() {
+        return exitCode;
     }
 
     String next() {
