@@ -4,6 +4,7 @@ import io.etcdagent.daemon.discovery.ConfigWarnings.Problem;
 import io.etcdagent.daemon.etcd.CertificateFile;
 import io.etcdagent.daemon.storage.ReadAccess;
 import io.etcdagent.daemon.unit.EnvironmentFile;
+import io.etcdagent.daemon.unit.SystemdUnit;
 import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.systemd.ServiceDefinition;
 import io.etcdagent.systemd.ServiceDefinition.VariablesFile;
@@ -103,12 +104,7 @@ public final class EtcdDiscovery {
      * @throws UnitException if systemd does not answer, or cannot start the unit
      */
     public NextStart nextStartOfUnit(UnitName unit) throws UnitException {
-        ServiceDefinition service;
-        try {
-            service = ServiceDefinition.ask(systemctl, unit);
-        } catch (SystemdException e) {
-            throw new UnitException(String.valueOf(e.getMessage()), e);
-        }
+        ServiceDefinition service = SystemdUnit.readDefinition(systemctl, unit);
         if (!service.loadState().equals("loaded") || service.command().isEmpty()) {
             throw new UnitException("systemd cannot start " + unit + " (" + service.loadState() + ")");
         }
@@ -136,12 +132,8 @@ public final class EtcdDiscovery {
 
     /** Newer versions of systemd report that for all units once any unit was enabled or disabled without a reload. */
     private boolean needsReloadOfEveryUnit() throws UnitException {
-        try {
-            return ServiceDefinition.ask(systemctl, new UnitName("systemd-journald.service"))
-                    .reloadNeeded();
-        } catch (SystemdException e) {
-            throw new UnitException(String.valueOf(e.getMessage()), e);
-        }
+        return SystemdUnit.readDefinition(systemctl, new UnitName("systemd-journald.service"))
+                .reloadNeeded();
     }
 
     /** Root must not run a program that etcd's user may control, and could read files that etcd cannot. */
@@ -172,12 +164,7 @@ public final class EtcdDiscovery {
      * @throws UnitException if systemd does not answer
      */
     public Optional<String> joinObstacle(UnitName unit, Path file) throws UnitException {
-        ServiceDefinition service;
-        try {
-            service = ServiceDefinition.ask(systemctl, unit);
-        } catch (SystemdException e) {
-            throw new UnitException("it is not known whether " + unit + " can be told to join: " + e.getMessage(), e);
-        }
+        ServiceDefinition service = SystemdUnit.readDefinition(systemctl, unit);
         if (!service.loadState().equals("loaded")) {
             return Optional.of("systemd cannot start " + unit + " (" + service.loadState() + "); 'systemctl status "
                     + unit + "' says why");

@@ -135,13 +135,17 @@ public final class SystemdUnit implements EtcdUnit {
         switch (load) {
             case "loaded" -> {}
             case "not-found" ->
-                throw new UnitException("systemd has no unit " + unit
-                        + ": name the one that runs etcd here ('systemctl list-units --all' shows all)");
+                throw new UnitException(
+                        UnitException.Kind.NOT_FOUND,
+                        "systemd has no unit " + unit
+                                + ": name the one that runs etcd here ('systemctl list-units --all' shows all)");
             case "masked" ->
                 throw new UnitException(
+                        UnitException.Kind.MASKED,
                         unit + " is masked, so it could not be started: 'systemctl unmask " + unit + "' unmasks it");
             default ->
                 throw new UnitException(
+                        UnitException.Kind.LOAD_FAILED,
                         "systemd could not load " + unit + " (" + load + "): 'systemctl status " + unit + "' says why");
         }
     }
@@ -203,7 +207,7 @@ public final class SystemdUnit implements EtcdUnit {
         try {
             systemctl.start(unit);
         } catch (SystemdException e) {
-            throw new UnitException(String.valueOf(e.getMessage()), e);
+            throw new UnitException(e);
         }
     }
 
@@ -223,7 +227,7 @@ public final class SystemdUnit implements EtcdUnit {
         try {
             return journalctl.tail(unit, lines);
         } catch (SystemdException e) {
-            throw new UnitException(String.valueOf(e.getMessage()), e);
+            throw new UnitException(e);
         }
     }
 
@@ -232,7 +236,7 @@ public final class SystemdUnit implements EtcdUnit {
         try {
             return journalctl.tailOfRun(invocation, lines);
         } catch (SystemdException e) {
-            throw new UnitException(String.valueOf(e.getMessage()), e);
+            throw new UnitException(e);
         }
     }
 
@@ -283,12 +287,7 @@ public final class SystemdUnit implements EtcdUnit {
     /** {@inheritDoc} Includes every file that the command line names, such as a config file. */
     @Override
     public List<Path> settingsFiles() throws UnitException {
-        ServiceDefinition service;
-        try {
-            service = ServiceDefinition.ask(systemctl, unit);
-        } catch (SystemdException e) {
-            throw new UnitException(String.valueOf(e.getMessage()), e);
-        }
+        ServiceDefinition service = readDefinition(systemctl, unit);
         ServiceProperties paths = ServiceProperties.read(systemctl, unit, List.of("FragmentPath", "DropInPaths"));
         return Stream.of(
                         Stream.of(paths.get("FragmentPath")),
@@ -302,6 +301,19 @@ public final class SystemdUnit implements EtcdUnit {
                 .filter(Files::isRegularFile)
                 .filter(file -> !isOnlyInstalledByAgent(file))
                 .toList();
+    }
+
+    /**
+     * Reads how systemd starts a service.
+     *
+     * @throws UnitException if systemd cannot be queried
+     */
+    public static ServiceDefinition readDefinition(Systemctl systemctl, UnitName unit) throws UnitException {
+        try {
+            return ServiceDefinition.ask(systemctl, unit);
+        } catch (SystemdException e) {
+            throw new UnitException("cannot read the definition of " + unit + ": " + e.getMessage(), e);
+        }
     }
 
     /** The agent may be installed after etcd has failed. That changes nothing for etcd, and must not hide the cause. */

@@ -1,19 +1,54 @@
 package io.etcdagent.daemon.unit;
 
-/** The supervisor did not answer, or refused. The message says what to do about it. */
+import io.etcdagent.systemd.SystemdException;
+import org.jspecify.annotations.Nullable;
+
+/** Thrown when a unit cannot be inspected or controlled. The message is shown to operators. */
 public final class UnitException extends Exception {
 
     private static final long serialVersionUID = 1;
 
+    /** The failures that callers need to distinguish. */
+    public enum Kind {
+        /** systemd has no unit with the configured name. */
+        NOT_FOUND,
+        /** The unit is masked and cannot be started. */
+        MASKED,
+        /** The unit exists, but systemd cannot load it, for example because of an invalid setting. */
+        LOAD_FAILED,
+        /** Any other failure. The state of the unit may be unknown. */
+        OTHER
+    }
+
+    private final Kind kind;
+
     public UnitException(String message) {
-        super(message);
+        this(Kind.OTHER, message, null);
     }
 
     public UnitException(String message, Throwable cause) {
-        super(message, cause);
+        this(Kind.OTHER, message, cause);
     }
 
-    /** The message for operators; never null. */
+    public UnitException(Kind kind, String message) {
+        this(kind, message, null);
+    }
+
+    /** Wraps a failed {@code systemctl} or {@code journalctl} call and keeps its message. */
+    public UnitException(SystemdException cause) {
+        this(Kind.OTHER, String.valueOf(cause.getMessage()), cause);
+    }
+
+    private UnitException(Kind kind, String message, @Nullable Throwable cause) {
+        super(message, cause);
+        this.kind = kind;
+    }
+
+    public Kind kind() {
+        return kind;
+    }
+
+    /** Returns the message, which is never null. */
     @Override
     public String getMessage() {
         String message = super.getMessage();
