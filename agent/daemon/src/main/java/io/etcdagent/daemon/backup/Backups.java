@@ -262,7 +262,7 @@ public final class Backups implements AutoCloseable {
     static OptionalInt place(ClusterView cluster, Optional<String> last) {
         List<MemberId> order = cluster.observations().stream()
                 .filter(seen -> !seen.member().learner()
-                        && cluster.silence(seen.member()).isEmpty()
+                        && cluster.isServing(seen.member())
                         && !cluster.rolledBack().containsKey(seen.member().id()))
                 .sorted(Comparator.comparing(MemberObservation::leads)
                         .thenComparing(seen ->

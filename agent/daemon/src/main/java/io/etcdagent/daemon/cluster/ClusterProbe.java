@@ -104,7 +104,7 @@ public final class ClusterProbe {
         }
 
         private Answer answerIn(Map<Question, Answer> answers) {
-            return answers.getOrDefault(this, silence(Optional.of("it was not asked")));
+            return answers.getOrDefault(this, silence(Optional.of("not probed")));
         }
 
         private Answer silence(Optional<String> why) {
@@ -256,7 +256,10 @@ public final class ClusterProbe {
         ask(Stream.concat(Stream.of(local), others(known.list())), answers, deadline);
         Optional<ForeignCluster> foreign = local.answerIn(answers).status().flatMap(this::foreign);
         // A member of another cluster must not speak for ours, so only the fact that it answered is kept.
-        foreign.ifPresent(other -> answers.put(local, local.silence(Optional.of(other.silence()))));
+        foreign.ifPresent(other -> answers.put(
+                local,
+                local.silence(Optional.of("member " + other.member().hex() + " of another cluster ("
+                        + other.found().hex() + ") responds at the local endpoint"))));
         Answer here = local.answerIn(answers);
         here.status().map(MemberStatus::memberId).ifPresent(known::rememberLocal);
 
@@ -436,11 +439,11 @@ public final class ClusterProbe {
         try {
             return given.get();
         } catch (CancellationException late) {
-            return question.silence(Optional.of("it did not answer in time"));
+            return question.silence(Optional.of("timed out"));
         } catch (ExecutionException defect) {
             // A failed call is part of the answer, so this is a defect. The answers of the other members still count.
             log.error("Asking {} failed", question.endpoints(), defect.getCause());
-            return question.silence(Optional.of("asking failed: " + defect.getCause()));
+            return question.silence(Optional.of("internal error: " + defect.getCause()));
         }
     }
 
@@ -467,7 +470,7 @@ public final class ClusterProbe {
                 if (stranger.isEmpty()) {
                     return furtherAnswer(connection, status, deadline);
                 }
-                failures.add(stranger.get() + ", answers at " + endpoint);
+                failures.add(stranger.get() + " responds at " + endpoint);
                 if (recorded.equals(Optional.of(status.clusterId()))) {
                     misdirected.add(endpoint);
                 }
@@ -482,12 +485,12 @@ public final class ClusterProbe {
     /** Describes the member that answers instead of the expected one; empty if the expected one answers. */
     private static Optional<String> stranger(MemberId expected, Optional<ClusterId> recorded, MemberStatus status) {
         if (recorded.filter(cluster -> !cluster.equals(status.clusterId())).isPresent()) {
-            return Optional.of("member " + status.memberId().hex() + " of another cluster, "
-                    + status.clusterId().hex());
+            return Optional.of("member " + status.memberId().hex() + " of another cluster ("
+                    + status.clusterId().hex() + ")");
         }
         return expected.equals(status.memberId())
                 ? Optional.empty()
-                : Optional.of("another member, " + status.memberId().hex());
+                : Optional.of("member " + status.memberId().hex());
     }
 
     /**

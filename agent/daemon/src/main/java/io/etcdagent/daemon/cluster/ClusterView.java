@@ -166,11 +166,6 @@ public record ClusterView(
                     + " was: " + OtherClusters.rejoinCommand(unit)
                     + ". If the agent's endpoint is wrong: etcd-agent --check-config";
         }
-
-        /** Why the recorded member does not answer, in words that follow "does not answer:". */
-        String silence() {
-            return "member " + member.hex() + " of another cluster, " + found.hex() + ", answers at the local endpoint";
-        }
     }
 
     /** A view without losses of data, and without another cluster at the local endpoint. */
@@ -307,8 +302,7 @@ public record ClusterView(
                 && foreign.isEmpty()
                 && alarms.isEmpty()
                 && alarmsFailure.isEmpty()
-                && members.get().members().stream()
-                        .allMatch(member -> illness(member).isEmpty());
+                && members.get().members().stream().allMatch(this::isHealthy);
     }
 
     /**
@@ -342,7 +336,7 @@ public record ClusterView(
     /** The voters that serve linearizable reads. Each of them proves that there is a quorum. */
     public List<Member> servingVoters() {
         return members.map(MemberList::voters).orElse(List.of()).stream()
-                .filter(voter -> silence(voter).isEmpty())
+                .filter(this::isServing)
                 .toList();
     }
 
@@ -377,54 +371,69 @@ public record ClusterView(
         return find(id).map(Member::label).orElse(id.hex());
     }
 
+    /** Returns whether the member is serving, was not rolled back, and the cluster has not lost acknowledged writes. */
+    public boolean isHealthy(Member member) {
+        return unhealthyReason(member).isEmpty();
+    }
+
     /**
-     * Why a member is not healthy, in words that follow its label; empty if it is healthy. No member counts as healthy
+     * Returns whether the member itself responds and, if it is a voter, serves linearizable reads. This is stricter than {@link
+     * MemberObservation#healthy}: the response must come from the expected member in the expected cluster. If several members
+     * advertise {@code localhost}, for example, a single member responds for all of them.
+     */
+    public boolean isServing(Member member) {
+        return unavailableReason(member).isEmpty();
+    }
+
+    /**
+     * Returns why the member is unhealthy, as a sentence that names it and has no final period. No member counts as healthy
      * while the cluster has lost acknowledged writes, because stopping one could remove the last copy of them.
      */
-    public Optional<String> illness(Member member) {
-        Optional<String> ofItsOwn = illnessOfItsOwn(member);
-        return ofItsOwn.isPresent()
-                ? ofItsOwn
-                : loss.cluster().map(lost -> "is in a cluster that has lost acknowledged writes");
+    public Optional<String> unhealthyReason(Member member) {
+        List<String> problems = problems(member);
+        if (!problems.isEmpty()) {
+            return Optional.of(String.join(". ", problems));
+        }
+        return loss.cluster().isPresent()
+                ? Optional.of(member.label() + " is in a cluster that has lost acknowledged writes")
+                : Optional.empty();
     }
 
     /**
-     * Why this member by itself is not healthy, in words that follow its label. A member whose disk went back in time
-     * is not healthy, however well it answers: its copy may lack writes that it has acknowledged.
+     * Returns the problems of the member itself, as sentences without a final period. A rolled-back member is unhealthy even
+     * if it is serving, because it may be missing acknowledged writes.
      */
-    Optional<String> illnessOfItsOwn(Member member) {
-        return Stream.concat(Optional.ofNullable(rolledBack().get(member.id())).stream(), silence(member).stream())
-                .reduce((before, now) -> before + "; now it " + now);
+    List<String> problems(Member member) {
+        return Stream.concat(Stream.ofNullable(rolledBack().get(member.id())), unavailableReason(member).stream())
+                .toList();
     }
 
-    /**
-     * Why a member is not serving now, in words that follow its label; empty if it is. This is stricter than {@link
-     * MemberObservation#healthy}: the answer must come from this very member, in this very cluster. If several members
-     * advertise {@code localhost}, for example, a single member answers for all of them.
-     */
-    public Optional<String> silence(Member member) {
+    /** Returns why the member is not {@link #isServing serving}, as a sentence that names it and has no final period. */
+    public Optional<String> unavailableReason(Member member) {
+        String label = member.label();
         if (!member.started()) {
-            return Optional.of("was added and has not joined yet");
+            return Optional.of(label + " was added but has not joined yet");
         }
         MemberObservation observation = of(member.id()).orElse(null);
         if (observation == null) {
-            return Optional.of("was not asked");
+            return Optional.of(label + " was not probed");
         }
         MemberStatus status = observation.status().orElse(null);
         if (status == null) {
-            return Optional.of("does not answer: " + observation.statusFailure().orElse("no status"));
+            return Optional.of(
+                    label + " is unreachable: " + observation.statusFailure().orElse("no client URL"));
         }
         if (!status.memberId().equals(member.id())) {
             return Optional.of(
-                    "does not answer: another member, " + status.memberId().hex() + ", answers at its URL");
+                    label + " is unreachable: member " + status.memberId().hex() + " responds at its URL");
         }
         if (members.isPresent() && !status.clusterId().equals(members.get().clusterId())) {
             return Optional.of(
-                    "belongs to another cluster, " + status.clusterId().hex());
+                    label + " belongs to another cluster (" + status.clusterId().hex() + ")");
         }
         if (!observation.healthy()) {
-            return Optional.of(
-                    "fails linearizable reads: " + observation.readFailure().orElse("it has not joined"));
+            return Optional.of(label + " fails linearizable reads: "
+                    + observation.readFailure().orElse("not joined yet"));
         }
         return Optional.empty();
     }

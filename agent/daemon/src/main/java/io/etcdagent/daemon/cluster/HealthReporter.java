@@ -116,8 +116,7 @@ public final class HealthReporter {
         }
         list.members().stream()
                 .sorted(Comparator.comparing(member -> !seen.rolledBack().containsKey(member.id())))
-                .forEach(member ->
-                        seen.illnessOfItsOwn(member).ifPresent(why -> reasons.add(member.label() + " " + why + ".")));
+                .forEach(member -> reasons.addAll(memberProblems(seen, member)));
         Map<Member, MemberStatus> answers = seen.answers();
         leaders(seen, answers, reasons);
         alarms(seen, answers, reasons);
@@ -203,7 +202,7 @@ public final class HealthReporter {
 
     private static MemberHealth member(MemberObservation observation, ClusterView seen) {
         Member member = observation.member();
-        Optional<String> illness = seen.illness(member);
+        Optional<String> illness = seen.unhealthyReason(member);
         Optional<MemberStatus> status = observation.status();
         return new MemberHealth(
                 member.id().hex(),
@@ -231,7 +230,7 @@ public final class HealthReporter {
         if (observation.status().isEmpty()) {
             return MemberVerdict.UNREACHABLE;
         }
-        return seen.illness(member).isPresent() ? MemberVerdict.UNHEALTHY : MemberVerdict.HEALTHY;
+        return seen.isHealthy(member) ? MemberVerdict.HEALTHY : MemberVerdict.UNHEALTHY;
     }
 
     /** This node: its unit, its member, and the age of what is known about them. */
@@ -245,8 +244,8 @@ public final class HealthReporter {
         }
         reasons.addAll(clusterWideFindings(seen));
         unitTrouble(check).ifPresent(reasons::add);
-        Optional<String> illness = localIllness(seen);
-        illness.ifPresent(reasons::add);
+        List<String> localProblems = localMemberProblems(seen);
+        reasons.addAll(localProblems);
         reasons.addAll(others.node());
         if (seen.listStale()) {
             reasons.add("The member list is " + seen.listAge().toSeconds() + " s old.");
@@ -256,7 +255,7 @@ public final class HealthReporter {
                 seen.local().map(MemberId::hex).orElse(null),
                 seen.localMember().map(Member::name).orElse(""),
                 node.host(),
-                illness.isPresent() ? Verdict.UNAVAILABLE : works,
+                localProblems.isEmpty() ? works : Verdict.UNAVAILABLE,
                 List.copyOf(reasons),
                 unit(check.unit()),
                 check.at().toString(),
@@ -276,31 +275,40 @@ public final class HealthReporter {
             return Optional.empty();
         }
         String history = unit.history().isEmpty() ? "" : "; " + unit.history();
-        String start = node.unitKind().equals("systemd") ? "" : "; bring it back with: etcd-agentctl start";
+
         return Optional.of(node.unitName() + " is " + unit.words() + ", result " + unit.result() + history + "; see: "
-                + node.manualCommands().log() + start);
+                + node.manualCommands().log());
     }
 
-    private Optional<String> localIllness(ClusterView seen) {
+    private List<String> localMemberProblems(ClusterView seen) {
         if (seen.foreign().isPresent()) {
             ForeignCluster foreign = seen.foreign().get();
-            return Optional.of(
+            return List.of(
                     foreign.describe() + (seen.otherClusters().isEmpty() ? " " + foreign.remedy(node.unitName()) : ""));
         }
         MemberId local = seen.local().orElse(null);
         if (local == null) {
-            return Optional.of("The local member has never answered this agent, so its id is not known.");
+            return List.of("The local etcd has not responded yet, so its member ID is unknown.");
         }
         MemberList list = seen.members().orElse(null);
         if (list == null) {
-            return Optional.of("The local member " + local.hex() + " returned no member list, and none is cached.");
+            return List.of("The local member " + local.hex() + " returned no member list, and none is cached.");
         }
         Member member = list.find(local).orElse(null);
         if (member == null) {
-            return Optional.of("The local member " + local.hex() + " is not on the member list of cluster "
+            return List.of("The local member " + local.hex() + " is not on the member list of cluster "
                     + list.clusterId().hex() + ": it was removed, or belongs to another cluster.");
         }
-        return seen.illnessOfItsOwn(member).map(why -> "The local member " + member.label() + " " + why + ".");
+        return memberProblems(seen, member);
+    }
+
+    private static List<String> memberProblems(ClusterView seen, Member member) {
+        List<String> reasons = new ArrayList<>();
+        seen.problems(member).forEach(problem -> reasons.add(problem + "."));
+        if (seen.rolledBack().containsKey(member.id())) {
+            reasons.add("Next: " + RollbackDetector.remedy(member.name()));
+        }
+        return reasons;
     }
 
     private UnitView unit(Optional<UnitState> unit) {

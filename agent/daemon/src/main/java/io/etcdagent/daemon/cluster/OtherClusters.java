@@ -105,7 +105,7 @@ public final class OtherClusters implements AutoCloseable {
         asked.addAll(formerMembers);
         for (MemberObservation observation : own.observations()) {
             observation.endpoint().ifPresent(formerMembers::add);
-            if (own.silence(observation.member()).isEmpty()) {
+            if (own.isServing(observation.member())) {
                 observation.endpoint().ifPresent(asked::remove);
             } else {
                 observation.endpoint().ifPresent(asked::add);

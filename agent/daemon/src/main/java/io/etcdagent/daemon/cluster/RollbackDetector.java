@@ -152,13 +152,10 @@ public final class RollbackDetector implements AutoCloseable {
     @Json
     public record Loss(String memberId, String memberName, Mark had, Mark has, String foundOn) {
 
-        /** The loss of this member, in words that follow its label. */
+        /** Describes the loss as a rollback of one member. */
         private String ofMember() {
-            return "has older data than before (rolled-back): its log had " + had.words() + " at " + had.at()
-                    + ", but ended with " + has.words() + " when etcd started again, as the agent on " + foundOn
-                    + " saw at " + has.at() + "; acknowledged writes may be missing, and it may have voted"
-                    + " twice; on its host: etcd-agentctl diagnose, then etcd-agentctl stop and etcd-agentctl recover; or, if it was restored on purpose: "
-                    + ACCEPT;
+            return memberName + " (" + memberId + ") was rolled back: its WAL ended at " + has.words()
+                    + " when etcd started (" + has.at() + "), but had reached " + had.words() + " (" + had.at() + ")";
         }
 
         /** The loss of the whole cluster, in a sentence. */
@@ -350,6 +347,14 @@ public final class RollbackDetector implements AutoCloseable {
         lostWrites = Optional.ofNullable(before.lostWrites());
         acceptance = Optional.ofNullable(before.acceptance());
         return before;
+    }
+
+    /** Returns the commands that resolve the rollback of a member. */
+    static String remedy(String memberName) {
+        return "Replace " + memberName
+                + ", which may be missing acknowledged writes and may have voted twice. On its host, run:"
+                + " etcd-agentctl diagnose, then etcd-agentctl stop, then etcd-agentctl recover. If the restore was intended: "
+                + ACCEPT;
     }
 
     /** The key in etcd of the latest {@link Acceptance}. */
@@ -618,7 +623,7 @@ public final class RollbackDetector implements AutoCloseable {
             Mark left = new Mark(said.lastTerm(), said.lastIndex(), written(time.now()));
             if (left.lacks(before) && !rollbacks.containsKey(said.member())) {
                 Loss loss = new Loss(said.member().hex(), name(said.member()), before, left, host);
-                log.error("{} ({}) {}", loss.memberName(), loss.memberId(), loss.ofMember());
+                log.error("{}. Next: {}", loss.ofMember(), remedy(loss.memberName()));
                 rollbacks.put(said.member(), loss);
             }
         });
@@ -634,7 +639,7 @@ public final class RollbackDetector implements AutoCloseable {
     private static Optional<Mark> onDisk(MemberId id, HealthObservation check) {
         return check.cluster()
                 .of(id)
-                .filter(seen -> check.cluster().silence(seen.member()).isEmpty())
+                .filter(seen -> check.cluster().isServing(seen.member()))
                 .flatMap(MemberObservation::status)
                 .filter(status -> !status.learner())
                 .map(status -> Mark.of(status, check.at()));

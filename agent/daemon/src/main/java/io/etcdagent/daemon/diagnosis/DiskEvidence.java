@@ -213,7 +213,7 @@ record DiskEvidence(
                 .flatMap(id ->
                         Optional.ofNullable(evidence.cluster().rolledBack().get(id)));
         return seen.isPresent()
-                ? Outcome.holds(evidence.local() + " " + seen.get() + ".")
+                ? Outcome.holds(seen.get() + ".")
                 : wal(
                         evidence,
                         log -> log.identity()

@@ -182,7 +182,7 @@ record Evidence(
     }
 
     private Optional<String> unhealthy(Member member) {
-        return cluster().illness(member).map(why -> member.label() + " " + why);
+        return cluster().unhealthyReason(member);
     }
 
     /** Holds if there is something to say about any member. */
@@ -316,13 +316,12 @@ record Evidence(
     }
 
     private String voterState(Member voter) {
-        String reason = cluster().silence(voter).orElse("serves");
-        return voter.label()
-                + switch (cluster().liveness(voter)) {
-                    case DEAD -> " is down";
-                    case ALIVE -> " is running, but " + reason;
-                    case UNKNOWN -> " may be running, but " + reason;
-                };
+        String state = cluster().unavailableReason(voter).orElse(voter.label() + " is serving");
+        return switch (cluster().liveness(voter)) {
+            case DEAD -> voter.label() + " is down";
+            case ALIVE -> state + " (etcd is running)";
+            case UNKNOWN -> state + " (etcd may be running)";
+        };
     }
 
     static Condition alarm(String kind) {

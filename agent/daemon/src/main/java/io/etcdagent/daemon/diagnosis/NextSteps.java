@@ -94,7 +94,7 @@ final class NextSteps {
         }
         List<String> steps = new ArrayList<>();
         long healthy = others.stream()
-                .filter(member -> !member.learner() && cluster.illness(member).isEmpty())
+                .filter(member -> !member.learner() && cluster.isHealthy(member))
                 .count();
         boolean running =
                 evidence.check().unit().filter(unit -> unit.mainPid() != 0).isPresent();
@@ -110,7 +110,7 @@ final class NextSteps {
         if (healthy < list.quorum()) {
             steps.add("Replacing it needs " + list.quorum() + " other healthy voters, but there are only " + healthy
                     + ".");
-            if (others.stream().anyMatch(member -> cluster.silence(member).isPresent())) {
+            if (others.stream().anyMatch(member -> !cluster.isServing(member))) {
                 steps.add("If the others can be started with their data, do that. On the hosts of "
                         + unhealthyOthers(evidence) + ": etcd-agentctl diagnose");
             }
@@ -148,7 +148,7 @@ final class NextSteps {
 
     private static String clearJoining(ClusterView cluster, Member member) {
         String id = member.id().hex();
-        return cluster.silence(member).isEmpty()
+        return cluster.isServing(member)
                 ? "Only one member can join at a time. Wait until " + member.label()
                         + " is a voter, or promote it: {etcdctl} member promote " + id
                 : "Only one member can join at a time. Unless " + member.label() + " at " + member.peerUrls()
@@ -222,8 +222,8 @@ final class NextSteps {
 
     private static String unhealthyOthers(Evidence evidence) {
         String labels = evidence.members().stream()
-                .filter(member -> !evidence.isLocal(member)
-                        && evidence.cluster().illness(member).isPresent())
+                .filter(member ->
+                        !evidence.isLocal(member) && !evidence.cluster().isHealthy(member))
                 .map(Member::label)
                 .collect(Collectors.joining(", "));
         return labels.isEmpty() ? "the other members" : labels;

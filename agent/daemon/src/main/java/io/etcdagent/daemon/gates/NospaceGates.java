@@ -97,7 +97,7 @@ public final class NospaceGates {
     private static Finding allMembersHealthy(ClusterView cluster) {
         List<String> unhealthy = new ArrayList<>();
         for (Member member : cluster.members().orElseThrow().members()) {
-            cluster.illness(member).ifPresent(why -> unhealthy.add(member.label() + " " + why));
+            cluster.unhealthyReason(member).ifPresent(unhealthy::add);
         }
         if (cluster.listStale()) {
             unhealthy.add("no quorum confirms the member list now");

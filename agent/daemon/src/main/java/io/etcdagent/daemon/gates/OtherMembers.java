@@ -32,15 +32,13 @@ record OtherMembers(MemberList list, Optional<Member> own, ClusterView seen) {
 
     /** The other voters that are healthy. */
     List<Member> healthyVoters() {
-        return voters().stream()
-                .filter(member -> seen.illness(member).isEmpty())
-                .toList();
+        return voters().stream().filter(member -> seen.isHealthy(member)).toList();
     }
 
     /** The other voters that are not healthy, each with the reason. */
     List<String> unhealthyVoters() {
         return voters().stream()
-                .flatMap(member -> seen.illness(member).map(why -> member.label() + " " + why).stream())
+                .flatMap(member -> seen.unhealthyReason(member).stream())
                 .toList();
     }
 

@@ -157,7 +157,7 @@ public final class StartGates {
     private Finding dataNotBehind(ClusterView cluster) {
         String remedy = "Run: etcd-agentctl diagnose";
         if (cluster.rolledBack().containsKey(member)) {
-            return closed(cluster.label(member) + " " + cluster.rolledBack().get(member) + ".", remedy);
+            return closed(cluster.rolledBack().get(member) + ".", remedy);
         }
         long applied =
                 cluster.status(member).map(MemberStatus::raftAppliedIndex).orElse(0L);

@@ -48,7 +48,7 @@ final class DataComparison {
         Optional<MemberObservation> other = cluster.observations().stream()
                 .filter(seen -> !seen.member().id().equals(member)
                         && !seen.member().learner()
-                        && cluster.illness(seen.member()).isEmpty())
+                        && cluster.isHealthy(seen.member()))
                 .min(Comparator.comparing(MemberObservation::leads));
         if (own.isEmpty() || other.isEmpty()) {
             return new Outcome.Unknown("not all members answer");

@@ -132,8 +132,7 @@ final class RecoverOperation extends Operation {
         run.begin(Phase.SNAPSHOT, "taking a snapshot of a healthy member");
         ClusterView cluster = deps.cluster();
         MemberObservation source = cluster.observations().stream()
-                .filter(seen -> !seen.member().learner()
-                        && cluster.illness(seen.member()).isEmpty())
+                .filter(seen -> !seen.member().learner() && cluster.isHealthy(seen.member()))
                 .min(Comparator.comparing(MemberObservation::leads))
                 .orElseThrow(() ->
                         NotStopped.failed("there is no healthy member to take a snapshot from; nothing was changed"));
@@ -232,7 +231,7 @@ final class RecoverOperation extends Operation {
         String label = dead.get().label();
         // This counts even if its disk is known to have been rolled back, because the good disk may have been restored
         // since.
-        if (cluster.silence(dead.get()).isEmpty()) {
+        if (cluster.isServing(dead.get())) {
             String words = label + " is healthy again, because somebody started it; it is not replaced";
             try {
                 cleanUp(run.entry(), deps);

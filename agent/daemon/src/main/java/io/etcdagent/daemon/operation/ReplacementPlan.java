@@ -98,7 +98,7 @@ public record ReplacementPlan(
             }
             return cluster.members().get().voters().stream()
                     .filter(voter -> !plan.removed().equals(Optional.of(voter.id())))
-                    .filter(voter -> cluster.silence(voter).isPresent())
+                    .filter(voter -> !cluster.isServing(voter))
                     .toList();
         }
 

@@ -109,10 +109,11 @@ public record Unlock(Dependencies deps, Operations operations) {
         }
         ClusterView cluster = deps.cluster();
         Optional<Member> member = cluster.find(MemberId.parse(disruption.memberId()));
-        Optional<String> unhealthy =
-                member.isEmpty() ? Optional.of("is not on the member list") : cluster.illness(member.get());
+        Optional<String> unhealthy = member.isEmpty()
+                ? Optional.of(label + " is not on the member list")
+                : cluster.unhealthyReason(member.get());
         if (unhealthy.isPresent()) {
-            throw refused(label + " " + unhealthy.get() + "; no other member may be stopped until it is healthy; "
+            throw refused(unhealthy.get() + "; no other member may be stopped until it is healthy; "
                     + (disruption.neverStops()
                             ? "wait until it answers again; if its etcd is down, this agent did not stop it and does"
                                     + " not start it; "

@@ -318,7 +318,7 @@ public final class RolloutPlanner {
 
     private static GateView everyMemberHealthy(ClusterView cluster) {
         List<String> sick = all(cluster).stream()
-                .filter(member -> cluster.illness(member).isPresent())
+                .filter(member -> !cluster.isHealthy(member))
                 .map(Member::label)
                 .toList();
         boolean open = sick.isEmpty() && !cluster.observations().isEmpty();

@@ -49,9 +49,9 @@ class ForeignClusterTest {
                 assertEquals(before.local(), seen.local());
                 assertEquals(before.members(), seen.members());
                 assertEquals(
-                        List.of("etcd1 (" + before.local().orElseThrow().hex() + ") does not answer: member "
-                                + stranger.member().hex() + " of another cluster, "
-                                + stranger.cluster().hex() + ", answers at the local endpoint."),
+                        List.of("etcd1 (" + before.local().orElseThrow().hex() + ") is unreachable: member "
+                                + stranger.member().hex() + " of another cluster ("
+                                + stranger.cluster().hex() + ") responds at the local endpoint."),
                         TestObserver.report(seen).cluster().reasons());
                 assertEquals(remembered, members());
             }

@@ -63,18 +63,20 @@ class HealthReporterTest {
         SampleCluster twoLeaders = three().namesLeader(2, MemberId.NONE).namesLeader(3, id(3));
         SampleCluster learnerServes = SampleCluster.of(1).readFails(1).learner(2);
         return Stream.of(
-                degraded(three().silent(2), M2 + " does not answer: refused."),
+                degraded(three().silent(2), M2 + " is unreachable: refused."),
                 degraded(three().readFails(2), M2 + " fails linearizable reads: timed out."),
-                degraded(three().rolledBack(2), M2 + " has older data than before (rolled-back)."),
-                degraded(three().rolledBack(2).silent(2), "(rolled-back); now it does not answer: refused."),
-                new Case(three().rolledBack(1), DEGRADED, UNAVAILABLE, M1 + " has older data than before"),
+                degraded(three().rolledBack(2), M2 + " was rolled back."),
+                degraded(three().rolledBack(2).silent(2), M2 + " was rolled back."),
+                degraded(three().rolledBack(2).silent(2), M2 + " is unreachable: refused."),
+                degraded(three().rolledBack(2), "etcd-agentctl recover"),
+                new Case(three().rolledBack(1), DEGRADED, UNAVAILABLE, M1 + " was rolled back"),
                 // Nobody knows which member has the last copy of those writes. This node still serves.
                 new Case(lost, DEGRADED, DEGRADED, "The cluster has lost writes."),
                 new Case(lost, DEGRADED, DEGRADED, "The cluster has lost writes."),
                 // One voter that serves reads proves a quorum, whatever this node can reach and its members have
                 // forgotten.
-                degraded(three().silent(2).silent(3), M2 + " does not answer: refused."),
-                new Case(three().rolledBack(2).silent(1).silent(3), DEGRADED, UNAVAILABLE, M1 + " does not answer"),
+                degraded(three().silent(2).silent(3), M2 + " is unreachable: refused."),
+                new Case(three().rolledBack(2).silent(1).silent(3), DEGRADED, UNAVAILABLE, M1 + " is unreachable"),
                 new Case(
                         three().readFails(1).silent(2).silent(3),
                         UNAVAILABLE,
@@ -86,16 +88,16 @@ class HealthReporterTest {
                 degraded(three().alarmsUnread().complains(2, "alarm:NOSPACE"), M2 + " reports errors: alarm:NOSPACE"),
                 degraded(
                         SampleCluster.of(2).unstarted(3, false),
-                        "(unstarted) (8000000000000003) was added and has not joined yet."),
+                        "(unstarted) (8000000000000003) was added but has not joined yet."),
                 degraded(SampleCluster.of(2).learner(3), M3 + " is a learner: it is still joining, and has no vote."),
                 degraded(
                         three().runs(3, "3.5.9"),
                         "The members run different versions of etcd: 3.4.23 at " + M1 + ", " + M2 + "; 3.5.9 at " + M3
                                 + "."),
-                degraded(three().inCluster(3, FOREIGN), M3 + " belongs to another cluster, bad."),
+                degraded(three().inCluster(3, FOREIGN), M3 + " belongs to another cluster (bad)."),
                 degraded(
                         three().answeredBy(3, id(1)),
-                        M3 + " does not answer: another member, 8000000000000001, answers at its URL."),
+                        M3 + " is unreachable: member 8000000000000001 responds at its URL."),
                 degraded(twoLeaders, "No leader is known to " + M2 + "."),
                 degraded(
                         twoLeaders,
@@ -106,7 +108,7 @@ class HealthReporterTest {
                         DEGRADED,
                         DEGRADED,
                         "The member list is not confirmed by a quorum; it is 90 s old."),
-                new Case(three().silent(1), DEGRADED, UNAVAILABLE, M1 + " does not answer: refused."));
+                new Case(three().silent(1), DEGRADED, UNAVAILABLE, M1 + " is unreachable: refused."));
     }
 
     @ParameterizedTest
@@ -117,7 +119,7 @@ class HealthReporterTest {
         assertEquals(given.node(), report.node().verdict(), report.node()::toString);
         assertEquals(
                 given.node() == UNAVAILABLE,
-                report.node().reasons().toString().contains("The local member " + M1 + " "),
+                report.node().reasons().stream().anyMatch(reason -> reason.startsWith(M1 + " ")),
                 report.node()::toString);
         assertTrue(
                 report.cluster().reasons().stream().anyMatch(reason -> reason.contains(given.reason())),

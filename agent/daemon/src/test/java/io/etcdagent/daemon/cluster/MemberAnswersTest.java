@@ -54,7 +54,9 @@ class MemberAnswersTest {
     void theAnswerOfAnotherMemberDoesNotCount() {
         Answer answer = ask(
                 Optional.empty(),
-                heard -> heard.statusFailure().orElse("").startsWith("another member, "),
+                heard -> heard.statusFailure()
+                        .orElse("")
+                        .startsWith("member " + new MemberId(cluster.member(0).id()).hex() + " responds at "),
                 cluster.member(0).clientUrl());
 
         assertEquals(Optional.empty(), answer.status());
@@ -91,13 +93,13 @@ class MemberAnswersTest {
         ask(Optional.of(own), MemberAnswersTest::isConfirmed, right);
         Answer foreign = ask(
                 Optional.of(new ClusterId(own.value() + 1)),
-                answer -> answer.statusFailure().orElse("").contains("answers at"),
+                answer -> answer.statusFailure().orElse("").contains("responds at"),
                 right);
 
         assertEquals(Optional.empty(), foreign.status());
         assertEquals(Optional.empty(), foreign.list());
         assertEquals(
-                Optional.of("member " + second.hex() + " of another cluster, " + own.hex() + ", answers at " + right),
+                Optional.of("member " + second.hex() + " of another cluster (" + own.hex() + ") responds at " + right),
                 foreign.statusFailure());
     }
 

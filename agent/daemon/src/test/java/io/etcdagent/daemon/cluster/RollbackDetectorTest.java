@@ -67,9 +67,9 @@ class RollbackDetectorTest {
         assertEquals(wentBack ? Set.of(OWN) : Set.of(), found.members().keySet());
         if (wentBack) {
             String words = Objects.requireNonNull(found.members().get(OWN));
-            assertTrue(words.contains("its log had term 7, index 100 at 2026-11-27T03:00:0"), words);
-            assertTrue(words.contains("ended with term " + lastTerm + ", index " + lastIndex + " when"), words);
-            assertTrue(words.contains("etcd-agentctl recover"), words);
+            assertTrue(words.contains("had reached term 7, index 100 (2026-11-27T03:00:0"), words);
+            assertTrue(words.contains("ended at term " + lastTerm + ", index " + lastIndex + " when"), words);
+            assertTrue(RollbackDetector.remedy("m1").contains("etcd-agentctl recover"));
         }
         assertEquals(found, open().losses(), "after a restart of the agent, before it looks");
     }

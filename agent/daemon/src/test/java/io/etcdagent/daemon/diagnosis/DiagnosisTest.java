@@ -531,9 +531,7 @@ final class DiagnosisTest {
         FindingView cause = assertMends("rolled-back", cluster().cluster(seen -> seen.rolledBack(1)));
 
         assertNull(cause.evidence());
-        assertTrue(
-                cause.reasons().contains("m1 (8000000000000001) has older data than before (rolled-back)."),
-                cause::toString);
+        assertTrue(cause.reasons().contains("m1 (8000000000000001) was rolled back."), cause::toString);
         // Another member's rollback is reported by its own agent.
         assertFound("", cluster().cluster(seen -> seen.rolledBack(2)));
     }

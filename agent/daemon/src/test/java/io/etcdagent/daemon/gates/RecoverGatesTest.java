@@ -279,8 +279,8 @@ class RecoverGatesTest extends GateTable {
     @Test
     void ofTheOthersOperatorsReadWhoIsInTheWayAndWhatToDo() {
         String m3 = "m3 (8000000000000003)";
-        assertSays(lost().silent(3), "quorum-without-me", m3 + " does not answer: refused.", "etcd-agentctl diagnose");
-        assertSays(lost().rolledBack(3), "quorum-without-me", m3 + " has older data than before (rolled-back)");
+        assertSays(lost().silent(3), "quorum-without-me", m3 + " is unreachable: refused.", "etcd-agentctl diagnose");
+        assertSays(lost().rolledBack(3), "quorum-without-me", m3 + " was rolled back");
         assertSays(
                 lost().listAge(Duration.ofMinutes(5)),
                 "cluster-reachable",

@@ -244,12 +244,12 @@ class StopGatesTest extends GateTable {
         assertSays(
                 three().silent(2),
                 "others-healthy",
-                "m2 (8000000000000002) does not answer: refused",
+                "m2 (8000000000000002) is unreachable: refused",
                 "read etcd's log: journalctl -u etcd -n 50");
         assertSays(
                 three().rolledBack(2),
                 "others-healthy",
-                "m2 (8000000000000002) has older data than before (rolled-back)",
+                "m2 (8000000000000002) was rolled back",
                 "etcd-agentctl recover");
         assertSays(
                 three().namesLeader(2, NONE).namesLeader(3, NONE),

@@ -287,7 +287,7 @@ public final class SampleCluster {
 
     /** The member still answers as before. */
     public SampleCluster rolledBack(int number) {
-        rolledBack.put(id(number), "has older data than before (rolled-back)");
+        rolledBack.put(id(number), member(number, "m" + number, false).label() + " was rolled back");
         return this;
     }
 
