@@ -40,7 +40,7 @@ import java.util.function.Supplier;
  * do what was requested.
  *
  * @param backups the backups on this node; does not block
- * @param beginBackup starts a backup or a verification, and returns at once
+ * @param backupStarter starts a backup or a verification, and returns at once
  * @param metrics the page for Prometheus; does not block
  */
 public record AgentApi(
@@ -49,9 +49,9 @@ public record AgentApi(
         Rollouts rollouts,
         Locks locks,
         Data data,
-        RollbackAcceptor acceptRollback,
+        RollbackAcceptor rollbackAcceptor,
         Supplier<BackupsView> backups,
-        BackupStart beginBackup,
+        BackupStarter backupStarter,
         Supplier<String> metrics) {
 
     /** Declares that the cluster was restored on purpose. */
@@ -62,8 +62,8 @@ public record AgentApi(
 
     /** Starts a backup or a verification. */
     @FunctionalInterface
-    public interface BackupStart {
-        BackupsView begin(BackupRequest request) throws RequestRefused;
+    public interface BackupStarter {
+        BackupsView start(BackupRequest request) throws RequestRefused;
     }
 
     /** The health of this node and of the cluster. Works without a quorum. */
@@ -129,10 +129,11 @@ public record AgentApi(
         /**
          * Pauses, resumes or aborts the current rollout.
          *
-         * @param to {@code PAUSED}: no further member is stopped until somebody resumes it; {@code RUNNING}: members
+         * @param targetState {@code PAUSED}: no further member is stopped until somebody resumes it; {@code RUNNING}: members
          *     that failed are tried again; or {@code ABORTED}
          */
-        RolloutView changeRollout(RolloutState to, RolloutChangeRequest request, Caller caller) throws ApiException;
+        RolloutView changeRollout(RolloutState targetState, RolloutChangeRequest request, Caller caller)
+                throws ApiException;
 
         /**
          * Sends the subscriber the current rollout now and after each change, until it has ended or is paused.
@@ -162,7 +163,7 @@ public record AgentApi(
     /** The data in etcd. Each line of an answer is an {@link io.etcdagent.protocol.InspectLine}. */
     public interface Data {
 
-        void answer(Query question, Output output) throws ApiException, OutputGone;
+        void execute(Query query, Output output) throws ApiException, OutputGone;
 
         UsersView users() throws ApiException;
 

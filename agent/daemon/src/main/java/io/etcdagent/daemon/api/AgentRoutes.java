@@ -59,7 +59,7 @@ public final class AgentRoutes {
     private static final String OPERATION = Routes.OPERATIONS + "/{id}";
 
     private static final int DEFAULT_DEPTH = 2;
-    private static final int MOST_DEPTH = 32;
+    private static final int MAX_DEPTH = 32;
 
     private final AgentApi agent;
 
@@ -71,7 +71,7 @@ public final class AgentRoutes {
         return List.of(
                 new Route(Method.GET, Routes.HEALTH, Role.OBSERVE, Routes.JSON, this::health),
                 text("/livez", TEXT, request -> "ok\n"),
-                text("/readyz", TEXT, request -> ready()),
+                text("/readyz", TEXT, request -> readiness()),
                 metrics(agent.metrics()),
                 get(Routes.NODE, request -> agent.health().node()),
                 get(Routes.MEMBERS, request -> agent.health().members()),
@@ -79,11 +79,11 @@ public final class AgentRoutes {
                 get(Routes.DIAGNOSIS, request -> agent.health().diagnosis()),
                 get(Routes.ALARMS, request -> agent.locks().alarms()),
                 get(Routes.LOCK, request -> agent.locks().lock()),
-                change(
+                mutating(
                         Method.POST,
                         Routes.UNLOCK,
-                        request -> agent.locks().unlock(RequestReader.unlock(request), request.caller())),
-                change(Method.POST, Routes.ACCEPT_ROLLBACK, this::acceptRollback),
+                        request -> agent.locks().unlock(RequestParser.unlock(request), request.caller())),
+                mutating(Method.POST, Routes.ACCEPT_ROLLBACK, this::acceptRollback),
                 get(Routes.AGENTS, request -> agent.locks().agents()),
                 new Route(Method.POST, Routes.OPERATIONS, Role.OPERATE, Routes.JSON, this::startOperation),
                 get(
@@ -91,7 +91,7 @@ public final class AgentRoutes {
                         request -> new OperationsView(agent.operations().operations())),
                 get(OPERATION, request -> agent.operations().operation(request.variable("id"))),
                 events(OPERATION + Routes.EVENTS, this::operationEvents),
-                change(
+                mutating(
                         Method.DELETE,
                         OPERATION,
                         request -> agent.operations().cancel(request.variable("id"), request.caller())),
@@ -105,7 +105,7 @@ public final class AgentRoutes {
                         Routes.ROLLOUT_EVENTS,
                         request -> new Response.Events<RolloutView>(agent.rollouts()::followRollout)),
                 get(Routes.BACKUPS, request -> agent.backups().get()),
-                new Route(Method.POST, Routes.BACKUPS, Role.OPERATE, Routes.JSON, this::beginBackup),
+                new Route(Method.POST, Routes.BACKUPS, Role.OPERATE, Routes.JSON, this::startBackup),
                 text("/openapi.yaml", YAML, request -> openApi()),
                 data(Routes.KEYS, this::keys),
                 data(Routes.KEYS + "/{key}", this::key),
@@ -124,29 +124,29 @@ public final class AgentRoutes {
 
     /** Answers a request with one message or one text. */
     @FunctionalInterface
-    private interface Answer<T> {
-        T to(Request request) throws ApiException;
+    private interface Handler<T> {
+        T handle(Request request) throws ApiException;
     }
 
-    private Route get(String path, Answer<Record> answer) {
-        return get(path, Role.OBSERVE, answer);
+    private Route get(String path, Handler<Record> handler) {
+        return get(path, Role.OBSERVE, handler);
     }
 
-    private Route get(String path, Role role, Answer<Record> answer) {
-        return new Route(Method.GET, path, role, Routes.JSON, request -> document(200, answer.to(request)));
+    private Route get(String path, Role role, Handler<Record> handler) {
+        return new Route(Method.GET, path, role, Routes.JSON, request -> document(200, handler.handle(request)));
     }
 
-    private Route change(Method method, String path, Answer<Record> answer) {
-        return new Route(method, path, Role.OPERATE, Routes.JSON, request -> document(200, answer.to(request)));
+    private Route mutating(Method method, String path, Handler<Record> handler) {
+        return new Route(method, path, Role.OPERATE, Routes.JSON, request -> document(200, handler.handle(request)));
     }
 
-    private static Route text(String path, String mediaType, Answer<String> answer) {
+    private static Route text(String path, String mediaType, Handler<String> handler) {
         return new Route(
                 Method.GET,
                 path,
                 Role.OBSERVE,
                 mediaType.split(";", 2)[0],
-                request -> new Response.Document(200, mediaType, answer.to(request)));
+                request -> new Response.Document(200, mediaType, handler.handle(request)));
     }
 
     private static Route events(String path, Endpoint endpoint) {
@@ -182,7 +182,7 @@ public final class AgentRoutes {
     }
 
     /** Whether this node is ready. A stale report proves nothing, whatever it says. */
-    private String ready() throws ApiException {
+    private String readiness() throws ApiException {
         HealthReport report = agent.health().health();
         NodeHealth node = report.node();
         if (node.stale()) {
@@ -201,8 +201,9 @@ public final class AgentRoutes {
     }
 
     private Response startOperation(Request request) throws ApiException {
-        OperationRequest asked = RequestReader.operation(request);
-        OperationView operation = agent.operations().start(asked, RequestReader.key(request, asked), request.caller());
+        OperationRequest body = RequestParser.operation(request);
+        OperationView operation =
+                agent.operations().start(body, RequestParser.idempotencyKey(request, body), request.caller());
         return document(202, operation).with("Location", Routes.operation(operation.id()));
     }
 
@@ -213,87 +214,89 @@ public final class AgentRoutes {
     }
 
     private Response startRollout(Request request) throws ApiException {
-        RolloutRequest asked = RequestReader.rollout(request);
-        RolloutView rollout = agent.rollouts().startRollout(asked, RequestReader.key(request, asked), request.caller());
+        RolloutRequest body = RequestParser.rollout(request);
+        RolloutView rollout =
+                agent.rollouts().startRollout(body, RequestParser.idempotencyKey(request, body), request.caller());
         return document(202, rollout).with("Location", Routes.ROLLOUT);
     }
 
-    private Response beginBackup(Request request) throws ApiException {
-        BackupRequest asked = RequestReader.backup(request);
+    private Response startBackup(Request request) throws ApiException {
+        BackupRequest body = RequestParser.backup(request);
         try {
-            return document(202, agent.beginBackup().begin(asked));
+            return document(202, agent.backupStarter().start(body));
         } catch (RequestRefused refused) {
-            throw OperationsApi.refusal(refused);
+            throw OperationsApi.toApiException(refused);
         }
     }
 
     private AcceptedRollback acceptRollback(Request request) throws ApiException {
-        AcceptRollbackRequest body = RequestReader.acceptRollback(request);
+        AcceptRollbackRequest body = RequestParser.acceptRollback(request);
         try {
-            return agent.acceptRollback()
-                    .accept(request.caller().name(), RequestReader.reason(body.reason()), body.force());
+            return agent.rollbackAcceptor()
+                    .accept(request.caller().name(), RequestParser.normalizeReason(body.reason()), body.force());
         } catch (RequestRefused e) {
-            throw OperationsApi.refusal(e);
+            throw OperationsApi.toApiException(e);
         }
     }
 
-    private Route changeRollout(String path, RolloutState to) {
-        return change(
+    private Route changeRollout(String path, RolloutState targetState) {
+        return mutating(
                 Method.POST,
                 path,
-                request -> agent.rollouts().changeRollout(to, RequestReader.rolloutChange(request), request.caller()));
+                request -> agent.rollouts()
+                        .changeRollout(targetState, RequestParser.rolloutChange(request), request.caller()));
     }
 
     private Response keys(Request request) throws ApiException {
-        KeysQuery keys = new KeysQuery(
+        KeysQuery query = new KeysQuery(
                 request.bytes("prefix"),
                 revision(request),
-                stale(request),
+                isSerializable(request),
                 request.flag("keysOnly"),
                 valueBytes(request, 0));
-        if (keys.keysOnly() && keys.valueBytes() > 0) {
+        if (query.keysOnly() && query.valueBytes() > 0) {
             throw ProblemType.BAD_REQUEST.refusal("keysOnly and valueBytes contradict each other.");
         }
-        return lines(keys);
+        return jsonLines(query);
     }
 
     private Response key(Request request) throws ApiException {
-        return lines(new KeyQuery(
+        return jsonLines(new KeyQuery(
                 request.variableBytes("key"),
                 revision(request),
-                stale(request),
+                isSerializable(request),
                 valueBytes(request, Integer.MAX_VALUE)));
     }
 
     private Response tables(Request request) throws ApiException {
-        return lines(new TablesQuery(
+        return jsonLines(new TablesQuery(
                 request.bytes("prefix"),
-                (int) request.number("depth", DEFAULT_DEPTH, MOST_DEPTH),
+                (int) request.number("depth", DEFAULT_DEPTH, MAX_DEPTH),
                 revision(request),
-                stale(request)));
+                isSerializable(request)));
     }
 
     private Response leases(Request request) throws ApiException {
-        return lines(new LeasesQuery(stale(request)));
+        return jsonLines(new LeasesQuery(isSerializable(request)));
     }
 
     private Response watch(Request request) throws ApiException {
-        return body(
+        return streamingBody(
                 Routes.JSON_LINES,
                 true,
                 new WatchQuery(request.bytes("prefix"), revision(request), valueBytes(request, Integer.MAX_VALUE)));
     }
 
     private Response snapshot(Request request) throws ApiException {
-        return body(Routes.OCTET_STREAM, false, new SnapshotQuery(request.text("member")));
+        return streamingBody(Routes.OCTET_STREAM, false, new SnapshotQuery(request.text("member")));
     }
 
-    private Response lines(Query question) {
-        return body(Routes.JSON_LINES, false, question);
+    private Response jsonLines(Query query) {
+        return streamingBody(Routes.JSON_LINES, false, query);
     }
 
-    private Response body(String mediaType, boolean endless, Query question) {
-        return new Response.Body(mediaType, endless, output -> agent.data().answer(question, output));
+    private Response streamingBody(String mediaType, boolean unbounded, Query query) {
+        return new Response.Body(mediaType, unbounded, output -> agent.data().execute(query, output));
     }
 
     private static long revision(Request request) throws ApiException {
@@ -301,11 +304,11 @@ public final class AgentRoutes {
     }
 
     /** Whether the client accepts the answer of one member, which may be old. If not, a quorum is needed. */
-    private static boolean stale(Request request) throws ApiException {
+    private static boolean isSerializable(Request request) throws ApiException {
         return request.choice("consistency", "l", "s");
     }
 
-    private static int valueBytes(Request request, int otherwise) throws ApiException {
-        return (int) request.number("valueBytes", otherwise, Integer.MAX_VALUE);
+    private static int valueBytes(Request request, int defaultValue) throws ApiException {
+        return (int) request.number("valueBytes", defaultValue, Integer.MAX_VALUE);
     }
 }

@@ -23,16 +23,16 @@ public final class DataApi implements AgentApi.Data {
     }
 
     @Override
-    public void answer(Query question, Output output) throws ApiException, OutputGone {
+    public void execute(Query query, Output output) throws ApiException, OutputGone {
         try {
-            reader.answer(question, output);
+            reader.answer(query, output);
         } catch (EtcdException failure) {
-            if (question instanceof WatchQuery && failure.oldestRevision().isPresent()) {
+            if (query instanceof WatchQuery && failure.oldestRevision().isPresent()) {
                 throw ProblemType.COMPACTED.refusal(failure.getMessage()
                         + ". Changes not shown yet are lost. Continue with: etcd-agentctl watch --rev "
                         + failure.oldestRevision().getAsLong());
             }
-            throw refusal(failure, !question.stale());
+            throw toApiException(failure, !query.stale());
         } catch (TooManyReads tooMany) {
             throw ProblemType.BUSY.refusal(
                     tooMany.getMessage() + ". Nothing was read; try again when one of them has finished.");
@@ -44,7 +44,7 @@ public final class DataApi implements AgentApi.Data {
         try {
             return reader.users();
         } catch (EtcdException failure) {
-            throw refusal(failure, false);
+            throw toApiException(failure, false);
         }
     }
 
@@ -53,7 +53,7 @@ public final class DataApi implements AgentApi.Data {
         try {
             return reader.roles();
         } catch (EtcdException failure) {
-            throw refusal(failure, false);
+            throw toApiException(failure, false);
         }
     }
 
@@ -62,26 +62,26 @@ public final class DataApi implements AgentApi.Data {
      *
      * @param linearizable whether this was a linearizable read, so that one member could still answer without a quorum
      */
-    private static ApiException refusal(EtcdException failure, boolean linearizable) {
-        String said = failure.getMessage();
+    private static ApiException toApiException(EtcdException e, boolean linearizable) {
+        String message = e.getMessage();
         // A member that is cut off from the others answers with this error.
-        boolean cutOff = said.contains("etcdserver: no leader");
-        return switch (cutOff ? EtcdException.Kind.UNREACHABLE : failure.kind()) {
-            case PERMISSION_DENIED -> ProblemType.DENIED_BY_ETCD.refusal(said);
+        boolean noLeader = message.contains("etcdserver: no leader");
+        return switch (noLeader ? EtcdException.Kind.UNREACHABLE : e.kind()) {
+            case PERMISSION_DENIED -> ProblemType.DENIED_BY_ETCD.refusal(message);
             case COMPACTED ->
-                ProblemType.COMPACTED.refusal(said
+                ProblemType.COMPACTED.refusal(message
                         + ". An answer that had started is incomplete. Try again without a revision"
-                        + failure.oldestRevision().stream()
-                                .mapToObj(first -> ", or with revision " + first + " (the oldest) or later")
+                        + e.oldestRevision().stream()
+                                .mapToObj(oldest -> ", or with revision " + oldest + " (the oldest) or later")
                                 .collect(Collectors.joining()));
-            case NOT_FOUND -> ProblemType.NOT_FOUND.refusal(said);
+            case NOT_FOUND -> ProblemType.NOT_FOUND.refusal(message);
             case UNREACHABLE, TIMEOUT ->
-                ProblemType.UNAVAILABLE.refusal(said
+                ProblemType.UNAVAILABLE.refusal(message
                         + (linearizable
                                 ? ". Without a quorum only --consistency=s works: it reads from one member, whose data"
                                         + " may be stale; see: etcd-agentctl health"
                                 : "; see: etcd-agentctl health"));
-            case NO_SPACE, REFUSED -> ProblemType.CONFLICT.refusal(said);
+            case NO_SPACE, REFUSED -> ProblemType.CONFLICT.refusal(message);
         };
     }
 }

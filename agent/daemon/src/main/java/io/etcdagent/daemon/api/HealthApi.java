@@ -44,10 +44,10 @@ public final class HealthApi implements AgentApi.Health {
     private static final Logger log = LoggerFactory.getLogger(HealthApi.class);
 
     /** Longer than a look takes if members do not answer, and shorter than clients wait. */
-    private static final Duration FRESH_WITHIN = Duration.ofSeconds(8);
+    private static final Duration REFRESH_TIMEOUT = Duration.ofSeconds(8);
 
     /** Only two requests may wait for a fresh look, so that threads are left for requests that must not wait. */
-    private final Semaphore waiting = new Semaphore(2);
+    private final Semaphore refreshPermits = new Semaphore(2);
 
     /** After that the report has the previous preflight. */
     private static final Duration PREFLIGHT_TIMEOUT = Duration.ofSeconds(1);
@@ -55,7 +55,7 @@ public final class HealthApi implements AgentApi.Health {
     private final HealthMonitor monitor;
     private final NodeMonitor nodeMonitor;
     private final PreflightMonitor preflight;
-    private final SharedState shared;
+    private final SharedState sharedState;
     private final Duration staleAfter;
     private final Operations operations;
     private final Rollouts rollouts;
@@ -64,19 +64,19 @@ public final class HealthApi implements AgentApi.Health {
     private final GateCheck gateCheck;
     private final Supplier<Optional<LocalNode>> node;
     private final Supplier<DiagnosisReport> diagnostics;
-    private final Supplier<List<String>> remarks;
+    private final Supplier<List<String>> nodeWarnings;
 
     /**
      * Reads from these parts of the agent.
      *
      * @param staleAfter how old the knowledge that there is no disruption record may be
-     * @param remarks what is wrong on this node that no member's answer shows, each in a sentence with what to do
+     * @param nodeWarnings what is wrong on this node that no member's answer shows, each in a sentence with what to do
      */
     public HealthApi(
             HealthMonitor monitor,
             NodeMonitor nodeMonitor,
             PreflightMonitor preflight,
-            SharedState shared,
+            SharedState sharedState,
             Duration staleAfter,
             Operations operations,
             Rollouts rollouts,
@@ -85,11 +85,11 @@ public final class HealthApi implements AgentApi.Health {
             GateCheck gateCheck,
             Supplier<Optional<LocalNode>> node,
             Supplier<DiagnosisReport> diagnostics,
-            Supplier<List<String>> remarks) {
+            Supplier<List<String>> nodeWarnings) {
         this.monitor = monitor;
         this.nodeMonitor = nodeMonitor;
         this.preflight = preflight;
-        this.shared = shared;
+        this.sharedState = sharedState;
         this.staleAfter = staleAfter;
         this.operations = operations;
         this.rollouts = rollouts;
@@ -98,7 +98,7 @@ public final class HealthApi implements AgentApi.Health {
         this.gateCheck = gateCheck;
         this.node = node;
         this.diagnostics = diagnostics;
-        this.remarks = remarks;
+        this.nodeWarnings = nodeWarnings;
     }
 
     @Override
@@ -107,30 +107,32 @@ public final class HealthApi implements AgentApi.Health {
                         nodeMonitor.checks().stream(), preflight.check().stream(), backups.check().stream())
                 .flatMap(Function.identity())
                 .toList();
-        CachedDisruption latest = shared.disruption();
-        HealthReport seen = monitor.report(new OtherReasons(
-                disruption(latest, staleAfter),
-                Stream.concat(remarks.get().stream(), HealthChecks.imminentFailures(checks).stream())
+        CachedDisruption cached = sharedState.disruption();
+        HealthReport report = monitor.report(new OtherReasons(
+                disruptionReason(cached, staleAfter),
+                Stream.concat(nodeWarnings.get().stream(), HealthChecks.imminentFailures(checks).stream())
                         .toList()));
         return new HealthReport(
-                seen.cluster(),
-                seen.members(),
-                seen.node(),
-                latest.content() instanceof CachedDisruption.Content.Present present
-                        ? LockApi.view(present.standing())
+                report.cluster(),
+                report.members(),
+                report.node(),
+                cached.content() instanceof CachedDisruption.Content.Present present
+                        ? LockApi.toView(present.standing())
                         : null,
                 rollouts.active().orElse(null),
                 // The verdicts have their own reasons for other clusters.
-                Stream.concat(checks.stream(), clusters.check(seen.node().unit().name()).stream())
+                Stream.concat(
+                                checks.stream(),
+                                clusters.check(report.node().unit().name()).stream())
                         .toList());
     }
 
     @Override
     public HealthReport freshHealth() {
-        CompletableFuture<Void> checked =
+        CompletableFuture<Void> preflightDone =
                 preflight.refresh().completeOnTimeout(null, PREFLIGHT_TIMEOUT.toMillis(), TimeUnit.MILLISECONDS);
-        lookNow();
-        checked.join();
+        refresh();
+        preflightDone.join();
         return health();
     }
 
@@ -138,16 +140,16 @@ public final class HealthApi implements AgentApi.Health {
      * Waits for a fresh look, which all waiting requests share. If none ends in time, the caller gets the latest one,
      * whose age is in the report.
      */
-    private void lookNow() {
-        if (waiting.tryAcquire()) {
+    private void refresh() {
+        if (refreshPermits.tryAcquire()) {
             try {
-                monitor.freshGlance(FRESH_WITHIN);
+                monitor.freshGlance(REFRESH_TIMEOUT);
             } catch (HealthCheckException e) {
                 log.debug("no fresh look is available: {}", e.getMessage());
             } catch (InterruptedException e) {
                 Thread.currentThread().interrupt();
             } finally {
-                waiting.release();
+                refreshPermits.release();
             }
         }
     }
@@ -155,7 +157,7 @@ public final class HealthApi implements AgentApi.Health {
     @Override
     public MembersView members() {
         // A member that has just come back must not be shown as down.
-        lookNow();
+        refresh();
         return monitor.members();
     }
 
@@ -170,7 +172,7 @@ public final class HealthApi implements AgentApi.Health {
         List<GateView> gates = gateCheck.dryRun();
         Optional<LocalNode> local = node.get();
         return new GatesReport(
-                local.map(known -> known.member().hex()).orElse(""),
+                local.map(localNode -> localNode.member().hex()).orElse(""),
                 local.map(LocalNode::memberName).orElse(""),
                 gates.stream().allMatch(GateView::passed),
                 gates);
@@ -186,7 +188,7 @@ public final class HealthApi implements AgentApi.Health {
                 report.disruption(),
                 report.rollout(),
                 Stream.of(operations.pendingWork().words(), rollouts.trouble())
-                        .filter(trouble -> !trouble.isEmpty())
+                        .filter(warning -> !warning.isEmpty())
                         .findFirst()
                         .orElse(null));
     }
@@ -195,37 +197,37 @@ public final class HealthApi implements AgentApi.Health {
      * Who is down on purpose, why, since when and by whom; empty if nobody is. While there is a disruption record no
      * other member may be stopped, so that is a reason to call the cluster degraded, even if all members are well.
      */
-    static Optional<String> disruption(CachedDisruption latest, Duration staleAfter) {
-        CachedDisruption.Content content = latest.content();
-        String ago = latest.age().toSeconds() + " s ago";
-        String asOf = latest.failure()
-                .map(why -> " (as of " + ago + "; now " + why + ")")
+    static Optional<String> disruptionReason(CachedDisruption cached, Duration staleAfter) {
+        CachedDisruption.Content content = cached.content();
+        String ago = cached.age().toSeconds() + " s ago";
+        String asOf = cached.failure()
+                .map(reason -> " (as of " + ago + "; now " + reason + ")")
                 .orElse("");
         if (content instanceof CachedDisruption.Content.Present present) {
-            return Optional.of(words(present.standing().disruption()) + asOf + ".");
+            return Optional.of(describe(present.standing().disruption()) + asOf + ".");
         }
-        if (content instanceof CachedDisruption.Content.NotUnderstood not) {
-            return Optional.of("A member may be down on purpose: " + not.why() + asOf + ".");
+        if (content instanceof CachedDisruption.Content.NotUnderstood unsupported) {
+            return Optional.of("A member may be down on purpose: " + unsupported.why() + asOf + ".");
         }
         // One failed call says little: etcd is asked again at once, and the report shows the members' health anyway.
-        if (latest.failure().isEmpty() || latest.age().compareTo(staleAfter) <= 0) {
+        if (cached.failure().isEmpty() || cached.age().compareTo(staleAfter) <= 0) {
             return Optional.empty();
         }
-        String last =
+        String lastKnown =
                 content instanceof CachedDisruption.Content.NoRecord ? "there was no record " + ago + ", and now " : "";
-        return Optional.of("It is not known whether a member is down on purpose: " + last
-                + latest.failure().get() + ".");
+        return Optional.of("It is not known whether a member is down on purpose: " + lastKnown
+                + cached.failure().get() + ".");
     }
 
-    private static String words(Disruption disruption) {
+    private static String describe(Disruption disruption) {
         String on = " on " + disruption.host();
         String next = disruption.keepsDown()
                 ? "start it again" + on + " with: etcd-agentctl start"
-                : "its agent is " + doing(disruption.kind()) + "; see: etcd-agentctl status" + on;
+                : "its agent is " + activity(disruption.kind()) + "; see: etcd-agentctl status" + on;
         return disruption.describe() + "; no other member is stopped until it is healthy again; " + next;
     }
 
-    private static String doing(OperationKind kind) {
+    private static String activity(OperationKind kind) {
         return switch (kind) {
             case RESTART -> "restarting it";
             case STOP, START -> "stopping or starting it";

@@ -66,15 +66,15 @@ public final class LockApi implements AgentApi.Locks {
         try {
             RestartLock.Queue queue = lock.queue();
             return new LockView(
-                    queue.holder().map(this::holder).orElse(null),
-                    queue.waiting().stream().map(this::holder).toList(),
-                    record.read().map(LockApi::view).orElse(null));
+                    queue.holder().map(this::holderView).orElse(null),
+                    queue.waiting().stream().map(this::holderView).toList(),
+                    record.read().map(LockApi::toView).orElse(null));
         } catch (CoordinationException failure) {
-            throw withoutQuorum(failure);
+            throw quorumUnavailable(failure);
         }
     }
 
-    private HolderView holder(KeyValue key) {
+    private HolderView holderView(KeyValue key) {
         Optional<Disruption> claimant = lock.claimant(key);
         return new HolderView(
                 key.key(),
@@ -91,8 +91,8 @@ public final class LockApi implements AgentApi.Locks {
     }
 
     /** Converts the disruption record to the message of the protocol. */
-    static DisruptionView view(DisruptionRecord.Standing standing) {
-        Disruption disruption = standing.disruption();
+    static DisruptionView toView(DisruptionRecord.Standing stored) {
+        Disruption disruption = stored.disruption();
         return new DisruptionView(
                 disruption.operation(),
                 disruption.kind(),
@@ -103,17 +103,21 @@ public final class LockApi implements AgentApi.Locks {
                 disruption.reason(),
                 disruption.requestedBy(),
                 disruption.since(),
-                standing.token());
+                stored.token());
     }
 
     @Override
     public LockView unlock(UnlockRequest request, Caller caller) throws ApiException {
         try {
-            unlock.unlock(request.operation(), RequestReader.reason(request.reason()), caller.name(), request.force());
+            unlock.unlock(
+                    request.operation(),
+                    RequestParser.normalizeReason(request.reason()),
+                    caller.name(),
+                    request.force());
         } catch (RequestRefused refused) {
             throw ProblemType.CONFLICT.refusal(refused.words());
         } catch (CoordinationException failure) {
-            throw withoutQuorum(failure);
+            throw quorumUnavailable(failure);
         }
         return lock();
     }
@@ -123,17 +127,17 @@ public final class LockApi implements AgentApi.Locks {
         try {
             return new AgentsView(registry.agents());
         } catch (CoordinationException failure) {
-            throw withoutQuorum(failure);
+            throw quorumUnavailable(failure);
         }
     }
 
     @Override
     public AlarmsView alarms() throws ApiException {
         try {
-            List<Alarm> active = etcd.ask(CALL_TIMEOUT, EtcdConnection::alarms);
-            Optional<MemberList> known = members.get();
+            List<Alarm> alarms = etcd.ask(CALL_TIMEOUT, EtcdConnection::alarms);
+            Optional<MemberList> memberList = members.get();
             return new AlarmsView(
-                    active.stream().map(alarm -> view(alarm, known)).toList());
+                    alarms.stream().map(alarm -> toView(alarm, memberList)).toList());
         } catch (EtcdException failure) {
             throw ProblemType.UNAVAILABLE.refusal(
                     "the alarms cannot be read: " + failure.getMessage() + "; see: etcd-agentctl health");
@@ -141,9 +145,10 @@ public final class LockApi implements AgentApi.Locks {
     }
 
     /** What an alarm means, and what to do about it. */
-    static AlarmView view(Alarm alarm, Optional<MemberList> known) {
+    static AlarmView toView(Alarm alarm, Optional<MemberList> memberList) {
         String id = alarm.member().hex();
-        String name = known.flatMap(list -> list.find(alarm.member()))
+        String name = memberList
+                .flatMap(list -> list.find(alarm.member()))
                 .map(Member::name)
                 .orElse("");
         return switch (alarm.kind()) {
@@ -170,7 +175,7 @@ public final class LockApi implements AgentApi.Locks {
     }
 
     /** The error for requests that need data that the agents share in etcd, when it cannot be read. */
-    static ApiException withoutQuorum(CoordinationException failure) {
+    static ApiException quorumUnavailable(CoordinationException failure) {
         return ProblemType.UNAVAILABLE.refusal(failure.getMessage()
                 + "; without a quorum lock, record and rollouts cannot be read; see: etcd-agentctl health");
     }

@@ -28,19 +28,19 @@ import java.util.function.Consumer;
 public final class OperationsApi implements AgentApi.Operations {
 
     /** Shorter than clients wait for an answer. If the gates take longer, the operation itself finds out. */
-    private static final Duration REFUSED_WITHIN = Duration.ofSeconds(4);
+    private static final Duration GATE_CHECK_TIMEOUT = Duration.ofSeconds(4);
 
-    private static final Duration CANCELLED_WITHIN = Duration.ofSeconds(3);
+    private static final Duration CANCEL_TIMEOUT = Duration.ofSeconds(3);
 
     private final Operations operations;
-    private final Consumer<List<GateView>> refusals;
-    private final Executor askers;
+    private final Consumer<List<GateView>> refusalListener;
+    private final Executor gateExecutor;
 
-    /** @param refusals receives the gates that refuse a request before it becomes an operation */
-    public OperationsApi(Operations operations, Consumer<List<GateView>> refusals, Executor askers) {
+    /** @param refusalListener receives the gates that refuse a request before it becomes an operation */
+    public OperationsApi(Operations operations, Consumer<List<GateView>> refusalListener, Executor gateExecutor) {
         this.operations = operations;
-        this.refusals = refusals;
-        this.askers = askers;
+        this.refusalListener = refusalListener;
+        this.gateExecutor = gateExecutor;
     }
 
     @Override
@@ -49,11 +49,11 @@ public final class OperationsApi implements AgentApi.Operations {
         try {
             if (operations.under(key).isEmpty()) {
                 operations.refuseRegardlessOfGates(request);
-                refuseIfGatesAreClosed(request);
+                checkGates(request);
             }
             return operations.submit(request, caller.name(), Duration.ZERO, key);
-        } catch (RequestRefused rejected) {
-            throw refusal(rejected);
+        } catch (RequestRefused e) {
+            throw toApiException(e);
         }
     }
 
@@ -63,27 +63,27 @@ public final class OperationsApi implements AgentApi.Operations {
      * holder's work. It is also let through if there is no answer in time, because the operation checks the gates
      * itself.
      */
-    private void refuseIfGatesAreClosed(OperationRequest wanted) throws ApiException {
-        boolean judgesForItself = wanted.kind() == OperationKind.START
-                || wanted.kind() == OperationKind.CLEAR_ALARM
-                || wanted.kind() == OperationKind.REBUILD;
-        if (wanted.dryRun() || judgesForItself || operations.wouldJoinRebuiltCluster(wanted)) {
+    private void checkGates(OperationRequest request) throws ApiException {
+        boolean hasOwnGates = request.kind() == OperationKind.START
+                || request.kind() == OperationKind.CLEAR_ALARM
+                || request.kind() == OperationKind.REBUILD;
+        if (request.dryRun() || hasOwnGates || operations.wouldJoinRebuiltCluster(request)) {
             return;
         }
-        List<GateView> closed;
+        List<GateView> failedGates;
         try {
-            closed = CompletableFuture.supplyAsync(() -> operations.closedGates(wanted), askers)
-                    .completeOnTimeout(List.of(), REFUSED_WITHIN.toMillis(), TimeUnit.MILLISECONDS)
+            failedGates = CompletableFuture.supplyAsync(() -> operations.closedGates(request), gateExecutor)
+                    .completeOnTimeout(List.of(), GATE_CHECK_TIMEOUT.toMillis(), TimeUnit.MILLISECONDS)
                     .join();
         } catch (RejectedExecutionException busy) {
             return;
         }
-        if (!closed.isEmpty()) {
-            refusals.accept(closed);
+        if (!failedGates.isEmpty()) {
+            refusalListener.accept(failedGates);
             throw new ApiException(ProblemType.REFUSED_BY_GATE.because(
-                    wanted.kind().nothingDone() + ": blocked by " + Gate.summary(closed) + "; see: etcd-agentctl "
-                            + (wanted.kind() == OperationKind.RECOVER ? "recover --dry-run" : "gates"),
-                    closed));
+                    request.kind().nothingDone() + ": blocked by " + Gate.summary(failedGates) + "; see: etcd-agentctl "
+                            + (request.kind() == OperationKind.RECOVER ? "recover --dry-run" : "gates"),
+                    failedGates));
         }
     }
 
@@ -94,14 +94,14 @@ public final class OperationsApi implements AgentApi.Operations {
 
     @Override
     public OperationView operation(String id) throws ApiException {
-        return progress(id).view();
+        return events(id).view();
     }
 
-    private OperationEvents progress(String id) throws ApiException {
+    private OperationEvents events(String id) throws ApiException {
         try {
             return operations.events(id);
-        } catch (RequestRefused rejected) {
-            throw refusal(rejected);
+        } catch (RequestRefused e) {
+            throw toApiException(e);
         }
     }
 
@@ -110,46 +110,46 @@ public final class OperationsApi implements AgentApi.Operations {
     public OperationView cancel(String id, Caller caller) throws ApiException {
         try {
             operations.cancel(id);
-        } catch (RequestRefused rejected) {
-            throw refusal(rejected);
+        } catch (RequestRefused e) {
+            throw toApiException(e);
         }
-        OperationEvents progress = progress(id);
-        CompletableFuture<Boolean> ended = new CompletableFuture<>();
-        Runnable leave = progress.listen(event -> {
-            if (hasEnded(event)) {
-                ended.complete(true);
+        OperationEvents events = events(id);
+        CompletableFuture<Boolean> finished = new CompletableFuture<>();
+        Runnable unsubscribe = events.listen(event -> {
+            if (isFinished(event)) {
+                finished.complete(true);
             }
         });
-        ended.completeOnTimeout(false, CANCELLED_WITHIN.toMillis(), TimeUnit.MILLISECONDS)
+        finished.completeOnTimeout(false, CANCEL_TIMEOUT.toMillis(), TimeUnit.MILLISECONDS)
                 .join();
-        leave.run();
-        return progress.view();
+        unsubscribe.run();
+        return events.view();
     }
 
-    private static boolean hasEnded(OperationEvent event) {
+    private static boolean isFinished(OperationEvent event) {
         return event.operation().state() != OperationState.RUNNING;
     }
 
     @Override
     public Runnable followOperation(String id, Subscriber<? super OperationEvent> subscriber) throws ApiException {
-        return progress(id).listen(event -> {
+        return events(id).listen(event -> {
             subscriber.next(event);
-            if (hasEnded(event)) {
+            if (isFinished(event)) {
                 subscriber.end();
             }
         });
     }
 
-    static ApiException refusal(RequestRefused rejected) {
-        String words = rejected.words();
+    static ApiException toApiException(RequestRefused e) {
+        String message = e.words();
         return new ApiException(
-                switch (rejected.why()) {
-                    case GATE -> ProblemType.REFUSED_BY_GATE.because(words, rejected.closedGates());
-                    case CONFLICT -> ProblemType.CONFLICT.because(words, rejected.inTheWay());
-                    case KEY_REUSED -> ProblemType.IDEMPOTENCY_KEY_REUSED.because(words, rejected.inTheWay());
-                    case UNSUPPORTED -> ProblemType.BAD_REQUEST.because(words);
-                    case NOT_READY -> ProblemType.NOT_READY.because(words);
-                    case NOT_FOUND -> ProblemType.NOT_FOUND.because(words);
+                switch (e.why()) {
+                    case GATE -> ProblemType.REFUSED_BY_GATE.because(message, e.closedGates());
+                    case CONFLICT -> ProblemType.CONFLICT.because(message, e.inTheWay());
+                    case KEY_REUSED -> ProblemType.IDEMPOTENCY_KEY_REUSED.because(message, e.inTheWay());
+                    case UNSUPPORTED -> ProblemType.BAD_REQUEST.because(message);
+                    case NOT_READY -> ProblemType.NOT_READY.because(message);
+                    case NOT_FOUND -> ProblemType.NOT_FOUND.because(message);
                 });
     }
 }

@@ -22,12 +22,12 @@ import java.util.function.Consumer;
 public final class RolloutsApi implements AgentApi.Rollouts {
 
     private final Rollouts rollouts;
-    private final Consumer<List<GateView>> refusals;
+    private final Consumer<List<GateView>> refusalListener;
 
-    /** @param refusals receives the gates that refuse a rollout */
-    public RolloutsApi(Rollouts rollouts, Consumer<List<GateView>> refusals) {
+    /** @param refusalListener receives the gates that refuse a rollout */
+    public RolloutsApi(Rollouts rollouts, Consumer<List<GateView>> refusalListener) {
         this.rollouts = rollouts;
-        this.refusals = refusals;
+        this.refusalListener = refusalListener;
     }
 
     @Override
@@ -36,22 +36,23 @@ public final class RolloutsApi implements AgentApi.Rollouts {
         try {
             return rollouts.declare(request, caller.name(), key);
         } catch (RequestRefused refused) {
-            refusals.accept(refused.closedGates());
-            throw OperationsApi.refusal(refused);
+            refusalListener.accept(refused.closedGates());
+            throw OperationsApi.toApiException(refused);
         }
     }
 
     @Override
-    public RolloutView changeRollout(RolloutState to, RolloutChangeRequest request, Caller caller) throws ApiException {
+    public RolloutView changeRollout(RolloutState targetState, RolloutChangeRequest request, Caller caller)
+            throws ApiException {
         try {
             return rollouts.change(
                     Optional.ofNullable(request.rollout()),
                     Optional.ofNullable(request.pausedSince()),
-                    to,
+                    targetState,
                     caller.name(),
-                    RequestReader.reason(request.reason()));
+                    RequestParser.normalizeReason(request.reason()));
         } catch (RequestRefused refused) {
-            throw OperationsApi.refusal(refused);
+            throw OperationsApi.toApiException(refused);
         }
     }
 
@@ -60,7 +61,7 @@ public final class RolloutsApi implements AgentApi.Rollouts {
         try {
             return new RolloutsView(rollouts.history());
         } catch (CoordinationException failure) {
-            throw unreadable(failure);
+            throw toApiException(failure);
         }
     }
 
@@ -70,7 +71,7 @@ public final class RolloutsApi implements AgentApi.Rollouts {
             return rollouts.read()
                     .orElseThrow(() -> ProblemType.NOT_FOUND.refusal("this cluster has never had a rollout"));
         } catch (CoordinationException failure) {
-            throw unreadable(failure);
+            throw toApiException(failure);
         }
     }
 
@@ -78,30 +79,30 @@ public final class RolloutsApi implements AgentApi.Rollouts {
      * A rollout that this agent cannot understand is a conflict. Any other failure to read it means that there is no
      * quorum.
      */
-    private static ApiException unreadable(CoordinationException failure) {
+    private static ApiException toApiException(CoordinationException failure) {
         return failure instanceof CoordinationException.NotUnderstood
                 ? ProblemType.CONFLICT.refusal(failure.getMessage())
-                : LockApi.withoutQuorum(failure);
+                : LockApi.quorumUnavailable(failure);
     }
 
     @Override
     public Runnable followRollout(Subscriber<? super RolloutView> subscriber) throws ApiException {
-        RolloutView now = rollout();
-        Following following = new Following(now.id(), subscriber);
-        following.send(now);
-        return rollouts.follow(following::send);
+        RolloutView current = rollout();
+        RolloutSubscription subscription = new RolloutSubscription(current.id(), subscriber);
+        subscription.send(current);
+        return rollouts.follow(subscription::send);
     }
 
     /** One client that follows one rollout. */
-    static final class Following {
+    static final class RolloutSubscription {
 
         private final String id;
         private final Subscriber<? super RolloutView> subscriber;
-        private long newest;
+        private long lastRevision;
         private boolean ended;
 
         /** Sends nothing yet. */
-        Following(String id, Subscriber<? super RolloutView> subscriber) {
+        RolloutSubscription(String id, Subscriber<? super RolloutView> subscriber) {
             this.id = id;
             this.subscriber = subscriber;
         }
@@ -111,13 +112,13 @@ public final class RolloutsApi implements AgentApi.Rollouts {
          * when another rollout has taken its place. Older states than the last one are skipped: the agent may have read
          * them before the subscriber came.
          */
-        void send(RolloutView seen) {
-            if (ended || seen.revision() < newest) {
+        void send(RolloutView rollout) {
+            if (ended || rollout.revision() < lastRevision) {
                 return;
             }
-            newest = seen.revision();
-            ended = !seen.id().equals(id) || seen.isIdle();
-            subscriber.next(seen);
+            lastRevision = rollout.revision();
+            ended = !rollout.id().equals(id) || rollout.isIdle();
+            subscriber.next(rollout);
             if (ended) {
                 subscriber.end();
             }

@@ -16,29 +16,29 @@ import org.junit.jupiter.api.extension.ExtendWith;
 final class DescribedAgentTest {
 
     /** Its answer goes on until the client leaves. */
-    private static final String ENDLESS = "GET /v1/watch";
+    private static final String WATCH_ROUTE = "GET /v1/watch";
 
-    private final OpenApi description = new OpenApi();
+    private final OpenApiSpec spec = new OpenApiSpec();
 
     @Test
-    void everyGetRouteOfARealAgentAnswersAsDescribed(TestAgents agents) throws Exception {
+    void getRoutes_realAgent_matchSpec(TestAgents agents) throws Exception {
         TestAgent agent = agents.get(0);
         String id = agent.order(OperationKind.RESTART);
         agent.end(id);
         agents.awaitHealthy();
-        int asked = 0;
-        for (String route : description.operations().keySet()) {
-            if (!route.startsWith("GET ") || route.equals(ENDLESS)) {
+        int requests = 0;
+        for (String route : spec.operations().keySet()) {
+            if (!route.startsWith("GET ") || route.equals(WATCH_ROUTE)) {
                 continue;
             }
-            OpenApi.Example plain = description.examples(route).get(0);
-            String target = plain.target().replace("/5f3a", "/" + id);
-            Curl.Answer answer = Curl.run(
+            OpenApiSpec.Example example = spec.examples(route).get(0);
+            String target = example.target().replace("/5f3a", "/" + id);
+            Curl.Answer response = Curl.run(
                     agent.socket(), List.of("http://localhost" + target).toArray(String[]::new));
-            description.check(route, answer);
-            assertTrue(answer.status() < 500 || route.contains("health"), () -> route + " " + answer);
-            asked++;
+            spec.assertMatches(route, response);
+            assertTrue(response.status() < 500 || route.contains("health"), () -> route + " " + response);
+            requests++;
         }
-        assertTrue(asked > 20, asked + " routes");
+        assertTrue(requests > 20, requests + " routes");
     }
 }

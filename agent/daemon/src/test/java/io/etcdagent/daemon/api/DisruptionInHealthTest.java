@@ -14,17 +14,18 @@ import org.junit.jupiter.api.Test;
 
 class DisruptionInHealthTest {
 
-    private static final Duration LIMIT = Duration.ofSeconds(20);
-    private static final String WHY = " on purpose since 2026-11-23T03:00:00Z, phase stop, requested by uid 0: a new"
-            + " disk (operation op-1); no other member is stopped until it is healthy again; ";
+    private static final Duration STALE_AFTER = Duration.ofSeconds(20);
+    private static final String DETAILS =
+            " on purpose since 2026-11-23T03:00:00Z, phase stop, requested by uid 0: a new"
+                    + " disk (operation op-1); no other member is stopped until it is healthy again; ";
 
-    private static Optional<String> told(Content content, Duration age, String... failure) {
-        return HealthApi.disruption(
-                new CachedDisruption(content, age, List.of(failure).stream().findFirst()), LIMIT);
+    private static Optional<String> reason(Content content, Duration age, String... failure) {
+        return HealthApi.disruptionReason(
+                new CachedDisruption(content, age, List.of(failure).stream().findFirst()), STALE_AFTER);
     }
 
-    private static void assertTold(String reason, Content content, Duration age, String... failure) {
-        assertEquals(Optional.of(reason), told(content, age, failure));
+    private static void assertReason(String expected, Content content, Duration age, String... failure) {
+        assertEquals(Optional.of(expected), reason(content, age, failure));
     }
 
     private static Content present(OperationKind kind) {
@@ -33,26 +34,27 @@ class DisruptionInHealthTest {
     }
 
     @Test
-    void whileARecordStandsItIsSaidWhyAndWhatToDo() {
-        assertTold(
-                "node2 (c029) on host2 has been kept down" + WHY + "start it again on host2 with: etcd-agentctl start.",
+    void disruptionReason_recordPresent_namesCauseAndNextStep() {
+        assertReason(
+                "node2 (c029) on host2 has been kept down" + DETAILS
+                        + "start it again on host2 with: etcd-agentctl start.",
                 present(OperationKind.STOP),
                 Duration.ZERO);
-        assertTold(
-                "node2 (c029) on host2 may have been down" + WHY
+        assertReason(
+                "node2 (c029) on host2 may have been down" + DETAILS
                         + "its agent is restarting it; see: etcd-agentctl status on host2.",
                 present(OperationKind.RESTART),
                 Duration.ZERO);
-        assertTold(
+        assertReason(
                 "A member may be down on purpose: it has version 2.",
                 new Content.NotUnderstood("it has version 2"),
                 Duration.ZERO);
     }
 
     @Test
-    void anOldRecordIsMarkedAsOld() {
-        assertTold(
-                "node2 (c029) on host2 has been kept down" + WHY
+    void disruptionReason_readFailed_reportsAge() {
+        assertReason(
+                "node2 (c029) on host2 has been kept down" + DETAILS
                         + "start it again on host2 with: etcd-agentctl start (as of 90 s ago; now it timed out).",
                 present(OperationKind.STOP),
                 Duration.ofSeconds(90),
@@ -60,18 +62,18 @@ class DisruptionInHealthTest {
     }
 
     @Test
-    void withoutARecordOneLookThatFailedIsNoReasonAndManyAre() {
-        assertEquals(Optional.empty(), told(new Content.NoRecord(), LIMIT, "it timed out"));
-        assertTold(
+    void disruptionReason_noRecord_reportsOnlyProlongedFailure() {
+        assertEquals(Optional.empty(), reason(new Content.NoRecord(), STALE_AFTER, "it timed out"));
+        assertReason(
                 "It is not known whether a member is down on purpose: there was no record 21 s ago, and now it timed"
                         + " out.",
                 new Content.NoRecord(),
-                LIMIT.plusSeconds(1),
+                STALE_AFTER.plusSeconds(1),
                 "it timed out");
-        assertTold(
+        assertReason(
                 "It is not known whether a member is down on purpose: it timed out.",
                 new Content.NeverRead(),
-                LIMIT.plusSeconds(1),
+                STALE_AFTER.plusSeconds(1),
                 "it timed out");
     }
 }

@@ -12,69 +12,69 @@ import org.junit.jupiter.api.Test;
 
 final class FollowedRolloutTest {
 
-    private final List<String> told = new ArrayList<>();
+    private final List<String> events = new ArrayList<>();
 
-    private final Response.Subscriber<RolloutView> follower = new Response.Subscriber<>() {
+    private final Response.Subscriber<RolloutView> subscriber = new Response.Subscriber<>() {
         @Override
         public void next(RolloutView rollout) {
-            told.add(rollout.id() + " " + rollout.state().wireName());
+            events.add(rollout.id() + " " + rollout.state().wireName());
         }
 
         @Override
         public void end() {
-            told.add("end");
+            events.add("end");
         }
     };
 
     private List<String> follow(RolloutView... views) {
-        RolloutsApi.Following followed = new RolloutsApi.Following("r2", follower);
+        RolloutsApi.RolloutSubscription subscription = new RolloutsApi.RolloutSubscription("r2", subscriber);
         for (RolloutView view : views) {
-            followed.send(view);
+            subscription.send(view);
         }
-        return told;
+        return events;
     }
 
-    private static RolloutView at(long revision, String id, RolloutState state, RolloutMemberState member) {
-        return Samples.rollout(id, state, revision, member);
+    private static RolloutView rollout(long revision, String id, RolloutState state, RolloutMemberState memberState) {
+        return Samples.rollout(id, state, revision, memberState);
     }
 
     @Test
-    void rolloutIsFollowedUntilItEnds() {
+    void send_rolloutFinished_completesStream() {
         assertEquals(
                 List.of("r2 running", "r2 succeeded", "end"),
                 follow(
-                        at(5, "r2", RolloutState.RUNNING, RolloutMemberState.RUNNING),
-                        at(6, "r2", RolloutState.SUCCEEDED, RolloutMemberState.SUCCEEDED),
-                        at(7, "r2", RolloutState.SUCCEEDED, RolloutMemberState.SUCCEEDED)));
+                        rollout(5, "r2", RolloutState.RUNNING, RolloutMemberState.RUNNING),
+                        rollout(6, "r2", RolloutState.SUCCEEDED, RolloutMemberState.SUCCEEDED),
+                        rollout(7, "r2", RolloutState.SUCCEEDED, RolloutMemberState.SUCCEEDED)));
     }
 
     @Test
-    void olderStatesAreSkipped() {
+    void send_olderRevision_isSkipped() {
         assertEquals(
                 List.of("r2 running", "r2 running"),
                 follow(
-                        at(5, "r2", RolloutState.RUNNING, RolloutMemberState.PENDING),
-                        at(3, "r1", RolloutState.SUCCEEDED, RolloutMemberState.SUCCEEDED),
-                        at(4, "r2", RolloutState.PAUSED, RolloutMemberState.PENDING),
-                        at(6, "r2", RolloutState.RUNNING, RolloutMemberState.RUNNING)));
+                        rollout(5, "r2", RolloutState.RUNNING, RolloutMemberState.PENDING),
+                        rollout(3, "r1", RolloutState.SUCCEEDED, RolloutMemberState.SUCCEEDED),
+                        rollout(4, "r2", RolloutState.PAUSED, RolloutMemberState.PENDING),
+                        rollout(6, "r2", RolloutState.RUNNING, RolloutMemberState.RUNNING)));
     }
 
     @Test
-    void pausedRolloutIsFollowedUntilItsMemberIsBack() {
+    void send_paused_completesAfterRunningMemberFinishes() {
         assertEquals(
                 List.of("r2 paused", "r2 paused", "end"),
                 follow(
-                        at(5, "r2", RolloutState.PAUSED, RolloutMemberState.RUNNING),
-                        at(6, "r2", RolloutState.PAUSED, RolloutMemberState.SUCCEEDED)));
+                        rollout(5, "r2", RolloutState.PAUSED, RolloutMemberState.RUNNING),
+                        rollout(6, "r2", RolloutState.PAUSED, RolloutMemberState.SUCCEEDED)));
     }
 
     @Test
-    void newerRolloutEndsTheStream() {
+    void send_newerRollout_completesStream() {
         assertEquals(
                 List.of("r2 running", "r3 running", "end"),
                 follow(
-                        at(5, "r2", RolloutState.RUNNING, RolloutMemberState.PENDING),
-                        at(6, "r3", RolloutState.RUNNING, RolloutMemberState.PENDING),
-                        at(7, "r3", RolloutState.SUCCEEDED, RolloutMemberState.SUCCEEDED)));
+                        rollout(5, "r2", RolloutState.RUNNING, RolloutMemberState.PENDING),
+                        rollout(6, "r3", RolloutState.RUNNING, RolloutMemberState.PENDING),
+                        rollout(7, "r3", RolloutState.SUCCEEDED, RolloutMemberState.SUCCEEDED)));
     }
 }

@@ -26,23 +26,23 @@ import org.junit.jupiter.api.Test;
 /** Sends the examples in the description to the server, and compares the answers with the description. */
 class OpenApiExamplesTest {
 
-    private RunningServer running;
-    private Thread followerThread;
+    private RunningServer server;
+    private Thread publisherThread;
 
     @BeforeEach
     void open() throws Exception {
-        running = RunningServer.usual();
-        running.api.dataStep = OpenApiExamplesTest::writeData;
-        followerThread = new Thread(this::serveFollowers, "teller");
-        followerThread.setDaemon(true);
-        followerThread.start();
+        server = RunningServer.usual();
+        server.api.onQuery = OpenApiExamplesTest::writeData;
+        publisherThread = new Thread(this::publishEvents, "teller");
+        publisherThread.setDaemon(true);
+        publisherThread.start();
     }
 
     @AfterEach
     void close() throws Exception {
-        followerThread.interrupt();
-        followerThread.join();
-        running.close();
+        publisherThread.interrupt();
+        publisherThread.join();
+        server.close();
     }
 
     private static void writeData(Output output) throws OutputGone {
@@ -58,45 +58,45 @@ class OpenApiExamplesTest {
     }
 
     /** Sends every follower one event, and then ends the stream. */
-    private void serveFollowers() {
+    private void publishEvents() {
         try {
             while (true) {
-                tell(running.api.operationFollowers, Samples.event(1, "queue"));
-                tell(running.api.rolloutFollowers, Samples.rollout(RolloutState.SUCCEEDED));
+                publish(server.api.operationSubscriptions, Samples.event(1, "queue"));
+                publish(server.api.rolloutSubscriptions, Samples.rollout(RolloutState.SUCCEEDED));
             }
         } catch (InterruptedException over) {
             Thread.currentThread().interrupt();
         }
     }
 
-    private static <T> void tell(BlockingQueue<ScriptedApi.Following<T>> followers, T item)
+    private static <T> void publish(BlockingQueue<FakeAgentApi.Subscription<T>> subscriptions, T item)
             throws InterruptedException {
-        ScriptedApi.Following<T> next = followers.poll(1, TimeUnit.MILLISECONDS);
-        if (next != null) {
-            next.follower().next(item);
-            next.follower().end();
+        FakeAgentApi.Subscription<T> subscription = subscriptions.poll(1, TimeUnit.MILLISECONDS);
+        if (subscription != null) {
+            subscription.subscriber().next(item);
+            subscription.subscriber().end();
         }
     }
 
-    private Curl.Answer send(OpenApi.Example example) throws Exception {
+    private Curl.Answer send(OpenApiSpec.Example example) throws Exception {
         List<String> arguments =
                 new ArrayList<>(List.of("http://localhost" + example.target(), "-X", example.method()));
         example.headers().forEach(header -> arguments.addAll(List.of("-H", header)));
         if (!example.body().isEmpty()) {
             arguments.addAll(List.of("-H", "Content-Type: application/json", "--data-binary", example.body()));
         }
-        return running.curl(arguments.toArray(String[]::new));
+        return server.curl(arguments.toArray(String[]::new));
     }
 
     @Test
-    void everyExampleIsAnsweredAsItIsDescribed() throws Exception {
-        OpenApi description = new OpenApi();
+    void examples_responsesMatchSpec() throws Exception {
+        OpenApiSpec spec = new OpenApiSpec();
         int sent = 0;
-        for (String route : description.operations().keySet()) {
-            for (OpenApi.Example example : description.examples(route)) {
-                Curl.Answer answer = send(example);
-                assertTrue(description.isSuccess(route, answer), () -> example + " is answered " + answer);
-                description.check(route, answer);
+        for (String route : spec.operations().keySet()) {
+            for (OpenApiSpec.Example example : spec.examples(route)) {
+                Curl.Answer response = send(example);
+                assertTrue(spec.isSuccess(route, response), () -> example + " is answered " + response);
+                spec.assertMatches(route, response);
                 sent++;
             }
         }

@@ -4,7 +4,7 @@ import static javax.tools.StandardLocation.CLASS_PATH;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import io.etcdagent.daemon.api.OpenApi.Node;
+import io.etcdagent.daemon.api.OpenApiSpec.Node;
 import io.etcdagent.daemon.http.ProblemType;
 import io.etcdagent.daemon.http.Router.Route;
 import io.etcdagent.protocol.WireEnum;
@@ -31,126 +31,129 @@ import org.junit.jupiter.api.Test;
 /** Compares the description of the API with the route table and the records. */
 class OpenApiTest {
 
-    private static final String REQUEST = "Request";
+    private static final String REQUEST_SUFFIX = "Request";
 
-    private static final String PROTOCOL = "io.etcdagent.protocol";
+    private static final String PROTOCOL_PACKAGE = "io.etcdagent.protocol";
 
-    private final Node document = Node.ofDescription();
+    private final Node document = Node.loadSpec();
 
     @Test
-    void theDescriptionHasTheRoutesOfTheTableWithTheirRolesAndTypesAndNoOthers() {
-        Map<String, String> served = new TreeMap<>();
-        List<Route> table = new ScriptedApi().routes();
+    void paths_matchRoutesRolesAndMediaTypes() {
+        Map<String, String> implemented = new TreeMap<>();
+        List<Route> table = new FakeAgentApi().routes();
         for (Route route : table) {
-            served.put(route.toString(), route.role().wireName() + " " + route.mediaType());
+            implemented.put(route.toString(), route.role().wireName() + " " + route.mediaType());
         }
 
-        Map<String, String> described = new TreeMap<>();
-        document.at("paths")
+        Map<String, String> documented = new TreeMap<>();
+        document.get("paths")
                 .forEach((path, item) -> item.forEach((method, operation) -> {
                     if (!method.equals("parameters")) {
-                        described.put(
+                        documented.put(
                                 method.toUpperCase(Locale.ROOT) + " " + path,
-                                operation.at("x-role").text() + " " + mediaTypeOfSuccess(operation));
+                                operation.get("x-role").text() + " " + successMediaType(operation));
                     }
                 }));
 
-        assertEquals(served, described);
+        assertEquals(implemented, documented);
     }
 
-    private String mediaTypeOfSuccess(Node operation) {
-        Node responses = operation.at("responses");
+    private String successMediaType(Node operation) {
+        Node responses = operation.get("responses");
         String success = responses.keys().stream()
                 .filter(status -> status.startsWith("2"))
                 .findFirst()
                 .orElseThrow();
         return responses
-                .at(success)
-                .resolved(document)
-                .at("content")
+                .get(success)
+                .resolve(document)
+                .get("content")
                 .keys()
                 .iterator()
                 .next();
     }
 
     @Test
-    void everyMessageHasItsSchemaAndEverySchemaItsMessage() {
+    void schemas_matchProtocolTypes() {
         Set<String> messages = messages().map(Class::getSimpleName).collect(Collectors.toCollection(TreeSet::new));
         assertTrue(messages.size() > 20, messages::toString);
         assertEquals(messages, new TreeSet<>(schemas().keys()));
     }
 
     @Test
-    void everySchemaHasTheFieldsOfItsRecordWithTheirTypesAndSaysWhichAreAlwaysThere() {
+    void schemaProperties_matchRecordComponents() {
         messages().filter(Class::isRecord).forEach(record -> {
             Map<String, String> expected = new TreeMap<>();
             Set<String> required = new TreeSet<>();
             for (RecordComponent component : record.getRecordComponents()) {
-                expected.put(component.getName(), schemaOf(component.getGenericType()));
+                expected.put(component.getName(), expectedSchema(component.getGenericType()));
                 boolean optional = component.getAnnotatedType().isAnnotationPresent(Nullable.class)
-                        || (record.getSimpleName().endsWith(REQUEST)
+                        || (record.getSimpleName().endsWith(REQUEST_SUFFIX)
                                 && component.getType().isPrimitive());
                 if (!optional) {
                     required.add(component.getName());
                 }
             }
-            Node schema = schemas().at(record.getSimpleName());
-            Map<String, String> described = new TreeMap<>();
-            schema.at("properties").forEach((name, property) -> described.put(name, typeIn(property)));
+            Node schema = schemas().get(record.getSimpleName());
+            Map<String, String> documented = new TreeMap<>();
+            schema.get("properties").forEach((name, property) -> documented.put(name, documentedSchema(property)));
 
-            assertEquals(expected, described, record.getSimpleName());
-            Set<String> saidRequired =
-                    schema.has("required") ? new TreeSet<>(schema.at("required").texts()) : Set.of();
-            assertEquals(required, saidRequired, record.getSimpleName());
+            assertEquals(expected, documented, record.getSimpleName());
+            Set<String> documentedRequired = schema.has("required")
+                    ? new TreeSet<>(schema.get("required").texts())
+                    : Set.of();
+            assertEquals(required, documentedRequired, record.getSimpleName());
         });
     }
 
     @Test
-    void everyWordOfAnEnumIsDescribed() {
+    void enumValues_matchWireNames() {
         messages().filter(Class::isEnum).forEach(type -> {
-            List<String> words = Stream.of(type.getEnumConstants())
+            List<String> wireNames = Stream.of(type.getEnumConstants())
                     .map(constant -> ((WireEnum) constant).wireName())
                     .toList();
-            assertEquals(words, schemas().at(type.getSimpleName()).at("enum").texts(), type.getSimpleName());
+            assertEquals(
+                    wireNames, schemas().get(type.getSimpleName()).get("enum").texts(), type.getSimpleName());
         });
     }
 
     @Test
-    void everyTypeOfProblemIsDescribed() {
+    void problemTypes_areAllDocumented() {
         assertEquals(
                 Stream.of(ProblemType.values()).map(ProblemType::uri).toList(),
                 schemas()
-                        .at("Problem")
-                        .at("properties")
-                        .at("type")
-                        .at("examples")
+                        .get("Problem")
+                        .get("properties")
+                        .get("type")
+                        .get("examples")
                         .texts());
     }
 
     private Node schemas() {
-        return document.at("components").at("schemas");
+        return document.get("components").get("schemas");
     }
 
     /** Every record and every enum of the protocol's package, wherever the class path has them. */
     private static Stream<Class<?>> messages() {
         try (JavaFileManager files =
                 ToolProvider.getSystemJavaCompiler().getStandardFileManager(null, null, StandardCharsets.UTF_8)) {
-            List<Class<?>> found = new ArrayList<>();
-            for (JavaFileObject file : files.list(CLASS_PATH, PROTOCOL, Set.of(JavaFileObject.Kind.CLASS), false)) {
+            List<Class<?>> types = new ArrayList<>();
+            for (JavaFileObject file :
+                    files.list(CLASS_PATH, PROTOCOL_PACKAGE, Set.of(JavaFileObject.Kind.CLASS), false)) {
                 Class<?> type = Class.forName(files.inferBinaryName(CLASS_PATH, file));
                 if (type.isRecord() || type.isEnum()) {
-                    found.add(type);
+                    types.add(type);
                 }
             }
-            return found.stream();
+            return types.stream();
         } catch (IOException | ClassNotFoundException e) {
             throw new AssertionError(e);
         }
     }
 
-    private static String schemaOf(Type type) {
+    private static String expectedSchema(Type type) {
         if (type instanceof ParameterizedType list) {
-            return "array of " + schemaOf(list.getActualTypeArguments()[0]);
+            return "array of " + expectedSchema(list.getActualTypeArguments()[0]);
         }
         return switch (type.getTypeName()) {
             case "java.lang.String" -> "string";
@@ -162,15 +165,15 @@ class OpenApiTest {
         };
     }
 
-    private static String typeIn(Node property) {
+    private static String documentedSchema(Node property) {
         if (property.has("$ref")) {
-            return property.at("$ref").text();
+            return property.get("$ref").text();
         }
-        String type = property.at("type").text();
+        String type = property.get("type").text();
         if (type.equals("array")) {
-            return "array of " + typeIn(property.at("items"));
+            return "array of " + documentedSchema(property.get("items"));
         }
         boolean number = type.equals("integer") || type.equals("number");
-        return number ? type + " " + property.at("format").text() : type;
+        return number ? type + " " + property.get("format").text() : type;
     }
 }

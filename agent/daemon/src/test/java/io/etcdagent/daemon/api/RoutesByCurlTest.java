@@ -38,75 +38,75 @@ class RoutesByCurlTest {
     private static final String HOST = "http://localhost";
     private static final String JSON = "Content-Type: application/json";
 
-    private RunningServer running;
-    private ScriptedApi api;
+    private RunningServer server;
+    private FakeAgentApi api;
 
     @BeforeEach
     void open() throws Exception {
-        running = RunningServer.usual();
-        api = running.api;
+        server = RunningServer.usual();
+        api = server.api;
     }
 
     @AfterEach
     void close() throws Exception {
-        running.close();
+        server.close();
     }
 
     @Test
-    void healthIs503WhenNodeOrClusterIsUnavailableAndTheReportComesAllTheSame() throws Exception {
-        assertEquals(200, healthWith(Verdict.HEALTHY, Verdict.DEGRADED));
-        assertEquals(200, healthWith(Verdict.DEGRADED, Verdict.HEALTHY));
-        assertEquals(503, healthWith(Verdict.UNAVAILABLE, Verdict.HEALTHY));
-        assertEquals(503, healthWith(Verdict.HEALTHY, Verdict.UNAVAILABLE));
+    void health_unavailable_returns503WithReport() throws Exception {
+        assertEquals(200, healthStatus(Verdict.HEALTHY, Verdict.DEGRADED));
+        assertEquals(200, healthStatus(Verdict.DEGRADED, Verdict.HEALTHY));
+        assertEquals(503, healthStatus(Verdict.UNAVAILABLE, Verdict.HEALTHY));
+        assertEquals(503, healthStatus(Verdict.HEALTHY, Verdict.UNAVAILABLE));
     }
 
-    private int healthWith(Verdict node, Verdict cluster) throws Exception {
+    private int healthStatus(Verdict node, Verdict cluster) throws Exception {
         api.health = Samples.health(node, cluster, false);
-        Curl.Answer answer = running.curl(HOST + "/v1/health");
-        assertEquals(api.health, read(answer, HealthReport.class));
-        assertEquals("no-store", answer.header("cache-control"));
-        return answer.status();
+        Curl.Answer response = server.curl(HOST + "/v1/health");
+        assertEquals(api.health, read(response, HealthReport.class));
+        assertEquals("no-store", response.header("cache-control"));
+        return response.status();
     }
 
     @Test
-    void aFreshReportIsMadeOnlyOnRequest() throws Exception {
-        running.curl(HOST + "/v1/health");
-        running.curl(HOST + "/v1/health?fresh=false");
-        assertEquals(0, api.freshAsked.get());
-        assertEquals(api.health, read(running.curl(HOST + "/v1/health?fresh=true"), HealthReport.class));
-        assertEquals(1, api.freshAsked.get());
-        problem(running.curl(HOST + "/v1/health?fresh=now"), ProblemType.BAD_REQUEST);
-        problem(running.curl(HOST + "/v1/health?cached=true"), ProblemType.BAD_REQUEST);
-        assertEquals(1, api.freshAsked.get());
+    void health_refreshesOnlyWithFreshParameter() throws Exception {
+        server.curl(HOST + "/v1/health");
+        server.curl(HOST + "/v1/health?fresh=false");
+        assertEquals(0, api.refreshCount.get());
+        assertEquals(api.health, read(server.curl(HOST + "/v1/health?fresh=true"), HealthReport.class));
+        assertEquals(1, api.refreshCount.get());
+        assertProblem(server.curl(HOST + "/v1/health?fresh=now"), ProblemType.BAD_REQUEST);
+        assertProblem(server.curl(HOST + "/v1/health?cached=true"), ProblemType.BAD_REQUEST);
+        assertEquals(1, api.refreshCount.get());
     }
 
     @Test
-    void livezAndReadyzDifferWhenTheNodeIsUnavailable() throws Exception {
+    void probes_nodeUnavailable_liveButNotReady() throws Exception {
         api.health = Samples.health(Verdict.UNAVAILABLE, Verdict.HEALTHY, false);
-        assertEquals("ok\n", running.curl(HOST + "/livez").body());
-        Problem down = problem(running.curl(HOST + "/readyz"), ProblemType.NOT_READY);
+        assertEquals("ok\n", server.curl(HOST + "/livez").body());
+        Problem down = assertProblem(server.curl(HOST + "/readyz"), ProblemType.NOT_READY);
         assertTrue(down.detail().contains("node reason"), down.detail());
 
         api.health = Samples.health(Verdict.HEALTHY, Verdict.HEALTHY, true);
-        Problem stale = problem(running.curl(HOST + "/readyz"), ProblemType.NOT_READY);
+        Problem stale = assertProblem(server.curl(HOST + "/readyz"), ProblemType.NOT_READY);
         assertTrue(stale.detail().contains("stale"), stale.detail());
 
         api.health = Samples.health(Verdict.DEGRADED, Verdict.HEALTHY, false);
-        assertEquals(200, running.curl(HOST + "/readyz").status());
+        assertEquals(200, server.curl(HOST + "/readyz").status());
     }
 
     /** With a client that waits until the server asks for the body, as curl does with a long one. */
     @Test
-    void anOperationIsStartedWithWhatWasAskedAndByWhom() throws Exception {
+    void startOperation_passesRequestAndCaller() throws Exception {
         String body = "{\"kind\":\"restart\",\"reason\":\"kernel\",\"settleSeconds\":5}";
         String[] header = {"-H", JSON, "-H", "Idempotency-Key: k-1", "-H", "Expect: 100-continue"};
-        Curl.Answer answer =
-                running.curl(append(header, "--expect100-timeout", "15", "-d", body, HOST + "/v1/operations"));
+        Curl.Answer response =
+                server.curl(append(header, "--expect100-timeout", "15", "-d", body, HOST + "/v1/operations"));
 
-        assertEquals(202, answer.status());
-        assertEquals("/v1/operations/5f3a", answer.header("location"));
-        assertEquals(OperationState.RUNNING, read(answer, OperationView.class).state());
-        ScriptedApi.Started started = api.started.remove();
+        assertEquals(202, response.status());
+        assertEquals("/v1/operations/5f3a", response.header("location"));
+        assertEquals(OperationState.RUNNING, read(response, OperationView.class).state());
+        FakeAgentApi.StartCall started = api.startCalls.remove();
         assertEquals(
                 OperationRequest.of(OperationKind.RESTART).withReason("kernel").withSettleSeconds(5.0),
                 started.request());
@@ -118,138 +118,141 @@ class RoutesByCurlTest {
     }
 
     @Test
-    void aRefusalOfAGateComesWithTheGates() throws Exception {
-        Curl.Answer answer =
-                running.curl(HOST + "/v1/operations", "-H", JSON, "-d", "{\"kind\":\"restart\",\"allowOutage\":true}");
+    void startOperation_gateFails_returnsFailedGates() throws Exception {
+        Curl.Answer response =
+                server.curl(HOST + "/v1/operations", "-H", JSON, "-d", "{\"kind\":\"restart\",\"allowOutage\":true}");
 
-        Problem problem = problem(answer, ProblemType.REFUSED_BY_GATE);
-        assertEquals(409, answer.status());
-        assertEquals(List.of(Samples.CLOSED_GATE), problem.gates());
+        Problem problem = assertProblem(response, ProblemType.REFUSED_BY_GATE);
+        assertEquals(409, response.status());
+        assertEquals(List.of(Samples.FAILED_GATE), problem.gates());
     }
 
     @Test
-    void idempotencyKeyBelongsToTheMeaningOfTheRequest() throws Exception {
-        IdempotencyKey first = keyOf("/v1/operations", "{\"kind\":\"restart\",\"reason\":\"kernel\"}");
-        assertEquals(first, keyOf("/v1/operations", "{ \"reason\": \"kernel\", \"kind\": \"restart\" }"));
-        assertNotEquals(first, keyOf("/v1/operations", "{\"kind\":\"restart\"}"));
-        assertNotEquals(first, keyOf("/v1/operations", "{\"kind\":\"stop\",\"reason\":\"kernel\"}"));
+    void idempotencyKey_digestIgnoresJsonFormatting() throws Exception {
+        IdempotencyKey first = idempotencyKey("/v1/operations", "{\"kind\":\"restart\",\"reason\":\"kernel\"}");
+        assertEquals(first, idempotencyKey("/v1/operations", "{ \"reason\": \"kernel\", \"kind\": \"restart\" }"));
+        assertNotEquals(first, idempotencyKey("/v1/operations", "{\"kind\":\"restart\"}"));
+        assertNotEquals(first, idempotencyKey("/v1/operations", "{\"kind\":\"stop\",\"reason\":\"kernel\"}"));
     }
 
-    private IdempotencyKey keyOf(String path, String body) throws Exception {
+    private IdempotencyKey idempotencyKey(String path, String body) throws Exception {
         assertEquals(
                 202,
-                running.curl(HOST + path, "-H", JSON, "-H", "Idempotency-Key: k-1", "-d", body)
+                server.curl(HOST + path, "-H", JSON, "-H", "Idempotency-Key: k-1", "-d", body)
                         .status());
-        return api.started.remove().key().orElseThrow();
+        return api.startCalls.remove().key().orElseThrow();
     }
 
     @Test
-    void idempotencyKeyIsOneWord() throws Exception {
+    void idempotencyKey_withSpace_isRejected() throws Exception {
         String[] restart = {HOST + "/v1/operations", "-H", JSON, "-d", "{\"kind\":\"restart\"}"};
-        problem(running.curl(append(restart, "-H", "Idempotency-Key: a b")), ProblemType.BAD_REQUEST);
-        assertTrue(api.started.isEmpty(), api.started::toString);
+        assertProblem(server.curl(append(restart, "-H", "Idempotency-Key: a b")), ProblemType.BAD_REQUEST);
+        assertTrue(api.startCalls.isEmpty(), api.startCalls::toString);
     }
 
     @Test
-    void dataParametersMayHaveAnyBytesAndAreChecked() throws Exception {
+    void dataParameters_acceptAnyBytesAndAreValidated() throws Exception {
         assertEquals(
                 200,
-                running.curl(HOST + "/v1/keys?prefix=%2F%00%FF&revision=7&consistency=s&valueBytes=5")
+                server.curl(HOST + "/v1/keys?prefix=%2F%00%FF&revision=7&consistency=s&valueBytes=5")
                         .status());
-        KeysQuery keys = (KeysQuery) api.dataAsked.take();
+        KeysQuery keys = (KeysQuery) api.queries.take();
         assertArrayEquals(new byte[] {'/', 0, (byte) 0xff}, keys.prefix());
         assertEquals(7, keys.revision());
         assertTrue(keys.stale());
         assertEquals(5, keys.valueBytes());
 
-        assertEquals(200, running.curl(HOST + "/v1/keys/%2Fa%2F%FE+").status());
-        assertArrayEquals(new byte[] {'/', 'a', '/', (byte) 0xfe, '+'}, ((KeyQuery) api.dataAsked.take()).key());
-        assertEquals(200, running.curl(HOST + "/v1/watch?prefix=%2Fa").status());
-        assertArrayEquals(new byte[] {'/', 'a'}, ((WatchQuery) api.dataAsked.take()).prefix());
+        assertEquals(200, server.curl(HOST + "/v1/keys/%2Fa%2F%FE+").status());
+        assertArrayEquals(new byte[] {'/', 'a', '/', (byte) 0xfe, '+'}, ((KeyQuery) api.queries.take()).key());
+        assertEquals(200, server.curl(HOST + "/v1/watch?prefix=%2Fa").status());
+        assertArrayEquals(new byte[] {'/', 'a'}, ((WatchQuery) api.queries.take()).prefix());
 
-        for (String bad : List.of("keys?consistency=x", "keys?keysOnly=true&valueBytes=1", "tables?depth=33")) {
-            problem(running.curl(HOST + "/v1/" + bad), ProblemType.BAD_REQUEST);
+        for (String target : List.of("keys?consistency=x", "keys?keysOnly=true&valueBytes=1", "tables?depth=33")) {
+            assertProblem(server.curl(HOST + "/v1/" + target), ProblemType.BAD_REQUEST);
         }
-        assertTrue(api.dataAsked.isEmpty());
+        assertTrue(api.queries.isEmpty());
     }
 
     @Test
-    void headGivesTheHeaderOfGetAndSubscribesNobody() throws Exception {
-        Curl.Answer get = running.curl(HOST + "/v1/lock");
-        Curl.Answer head = running.curl("-I", HOST + "/v1/lock");
+    void head_returnsHeadersWithoutSubscribing() throws Exception {
+        Curl.Answer get = server.curl(HOST + "/v1/lock");
+        Curl.Answer head = server.curl("-I", HOST + "/v1/lock");
         assertEquals(get.headers(), head.headers());
         assertEquals("", head.body());
 
-        Curl.Answer events = running.curl("-I", HOST + "/v1/operations/5f3a/events");
+        Curl.Answer events = server.curl("-I", HOST + "/v1/operations/5f3a/events");
         assertEquals("application/x-ndjson", events.header("content-type"));
-        assertTrue(api.operationFollowers.isEmpty());
+        assertTrue(api.operationSubscriptions.isEmpty());
     }
 
     @Test
-    void malformedBodyDoesNothing() throws Exception {
-        assertTrue(post("").contains("at byte 0"));
-        assertTrue(post("{\"kind\":\"restart\",\"reason\": tru}").contains("at byte 29"));
-        assertTrue(post("{\"reason\":\"x\"}").contains("\"kind\" is missing"));
-        assertTrue(post("{\"kind\":\"explode\"}").contains("explode"));
-        assertTrue(post("{\"kind\":\"restart\",\"dryrun\":true}").contains("dryrun"));
-        assertTrue(post("{\"kind\":\"restart\"} {}").contains("after the end"));
-        assertTrue(post("{\"kind\":\"restart\",\"x\":" + "[".repeat(60_000)).contains("Unknown property x"));
-        assertTrue(post("{\"kind\":\"restart\",\"hook\":\"../sh\"}").contains("between.d"));
-        assertTrue(post("{\"kind\":\"restart\",\"settleSeconds\":-1}").contains("settleSeconds"));
-        assertTrue(post("{\"kind\":\"restart\",\"settleSeconds\":1e999}").contains("settleSeconds"));
-        assertTrue(post("{\"kind\":\"restart\",\"reason\":\"a\\nb\"}").contains("reason"));
-        assertTrue(api.started.isEmpty(), api.started::toString);
+    void startOperation_malformedBody_startsNothing() throws Exception {
+        assertTrue(postMalformed("").contains("at byte 0"));
+        assertTrue(postMalformed("{\"kind\":\"restart\",\"reason\": tru}").contains("at byte 29"));
+        assertTrue(postMalformed("{\"reason\":\"x\"}").contains("\"kind\" is missing"));
+        assertTrue(postMalformed("{\"kind\":\"explode\"}").contains("explode"));
+        assertTrue(postMalformed("{\"kind\":\"restart\",\"dryrun\":true}").contains("dryrun"));
+        assertTrue(postMalformed("{\"kind\":\"restart\"} {}").contains("after the end"));
+        assertTrue(postMalformed("{\"kind\":\"restart\",\"x\":" + "[".repeat(60_000))
+                .contains("Unknown property x"));
+        assertTrue(postMalformed("{\"kind\":\"restart\",\"hook\":\"../sh\"}").contains("between.d"));
+        assertTrue(postMalformed("{\"kind\":\"restart\",\"settleSeconds\":-1}").contains("settleSeconds"));
+        assertTrue(
+                postMalformed("{\"kind\":\"restart\",\"settleSeconds\":1e999}").contains("settleSeconds"));
+        assertTrue(postMalformed("{\"kind\":\"restart\",\"reason\":\"a\\nb\"}").contains("reason"));
+        assertTrue(api.startCalls.isEmpty(), api.startCalls::toString);
     }
 
-    private String post(String body) throws Exception {
-        Curl.Answer answer = running.curl(HOST + "/v1/operations", "-H", JSON, "--data-binary", body);
-        return problem(answer, ProblemType.BAD_REQUEST).detail();
+    private String postMalformed(String body) throws Exception {
+        Curl.Answer response = server.curl(HOST + "/v1/operations", "-H", JSON, "--data-binary", body);
+        return assertProblem(response, ProblemType.BAD_REQUEST).detail();
     }
 
     @Test
-    void internalErrorIsAnsweredWithAnIdOnly() throws Exception {
-        api.gatesStep = () -> {
+    void internalError_exposesOnlyErrorId() throws Exception {
+        api.onGates = () -> {
             throw new IllegalStateException("secret");
         };
 
-        Curl.Answer answer = running.curl(HOST + "/v1/gates");
+        Curl.Answer response = server.curl(HOST + "/v1/gates");
 
-        Problem problem = problem(answer, ProblemType.INTERNAL_ERROR);
+        Problem problem = assertProblem(response, ProblemType.INTERNAL_ERROR);
         assertTrue(problem.detail().matches(".*ID [0-9a-f]{8}: .*"), problem.detail());
-        assertFalse(answer.body().contains("secret") || answer.body().contains("IllegalState"), answer.body());
+        assertFalse(response.body().contains("secret") || response.body().contains("IllegalState"), response.body());
     }
 
     @Test
-    void aBodyTooLargeIsRefusedWhileCurlIsStillSendingIt() throws Exception {
-        running.close();
-        running = new RunningServer(RunningServer.patient());
+    void oversizedBody_isRejectedDuringUpload() throws Exception {
+        server.close();
+        server = new RunningServer(RunningServer.patient());
         Path body = Files.createTempFile("body", ".json");
         try {
             Files.writeString(body, " ".repeat(4 * 1024 * 1024));
-            String[] send = {HOST + "/v1/operations", "-H", JSON, "--data-binary", "@" + body};
-            problem(running.curl(send), ProblemType.BODY_TOO_LARGE);
-            problem(running.curl(append(send, "-H", "Transfer-Encoding: chunked")), ProblemType.BODY_TOO_LARGE);
+            String[] arguments = {HOST + "/v1/operations", "-H", JSON, "--data-binary", "@" + body};
+            assertProblem(server.curl(arguments), ProblemType.BODY_TOO_LARGE);
+            assertProblem(
+                    server.curl(append(arguments, "-H", "Transfer-Encoding: chunked")), ProblemType.BODY_TOO_LARGE);
         } finally {
             Files.delete(body);
         }
     }
 
-    private static String[] append(String[] first, String... then) {
-        String[] all = java.util.Arrays.copyOf(first, first.length + then.length);
-        System.arraycopy(then, 0, all, first.length, then.length);
-        return all;
+    private static String[] append(String[] first, String... second) {
+        String[] result = java.util.Arrays.copyOf(first, first.length + second.length);
+        System.arraycopy(second, 0, result, first.length, second.length);
+        return result;
     }
 
-    private static Problem problem(Curl.Answer answer, ProblemType type) throws MalformedMessageException {
-        assertEquals("application/problem+json", answer.header("content-type"), answer.body());
-        Problem problem = read(answer, Problem.class);
+    private static Problem assertProblem(Curl.Answer response, ProblemType type) throws MalformedMessageException {
+        assertEquals("application/problem+json", response.header("content-type"), response.body());
+        Problem problem = read(response, Problem.class);
         assertEquals(type.uri(), problem.type(), problem.detail());
-        assertEquals(type.status(), answer.status());
+        assertEquals(type.status(), response.status());
         assertEquals(type.status(), problem.status());
         return problem;
     }
 
-    private static <T extends Record> T read(Curl.Answer answer, Class<T> type) throws MalformedMessageException {
-        return Messages.read(answer.body().getBytes(StandardCharsets.UTF_8), type);
+    private static <T extends Record> T read(Curl.Answer response, Class<T> type) throws MalformedMessageException {
+        return Messages.read(response.body().getBytes(StandardCharsets.UTF_8), type);
     }
 }

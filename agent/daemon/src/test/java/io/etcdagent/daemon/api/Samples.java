@@ -44,7 +44,7 @@ public final class Samples {
     public static final String TIME = "2026-11-23T03:00:00Z";
     static final String OPERATION_ID = "5f3a";
 
-    static final GateView CLOSED_GATE =
+    static final GateView FAILED_GATE =
             new GateView("no-alarm", false, false, "NOSPACE on etcd-2", "etcdctl alarm disarm", false);
     static final LockView LOCK = new LockView(null, List.of(), null);
     static final AlarmsView ALARMS =
@@ -58,7 +58,7 @@ public final class Samples {
             null);
     static final AgentsView AGENTS =
             new AgentsView(List.of(new AgentView("7c37f7dc10558fae", "etcd-1", "host1", "0.1.0", TIME)));
-    static final GatesReport GATES = new GatesReport("7c37f7dc10558fae", "etcd-1", false, List.of(CLOSED_GATE));
+    static final GatesReport GATES = new GatesReport("7c37f7dc10558fae", "etcd-1", false, List.of(FAILED_GATE));
     static final DiagnosisReport DIAGNOSIS = new DiagnosisReport(
             "7c37f7dc10558fae",
             "etcd-1",
@@ -91,7 +91,7 @@ public final class Samples {
                 null);
     }
 
-    public static HealthReport healthBecause(String reason) {
+    public static HealthReport degradedHealth(String reason) {
         HealthReport report = health(Verdict.DEGRADED, Verdict.DEGRADED, false);
         return new HealthReport(
                 new ClusterHealth("cdf818194e3a8c32", Verdict.DEGRADED, List.of(reason)),

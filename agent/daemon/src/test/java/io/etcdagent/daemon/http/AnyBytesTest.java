@@ -5,8 +5,8 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import com.code_intelligence.jazzer.junit.FuzzTest;
-import io.etcdagent.daemon.api.OpenApi;
-import io.etcdagent.daemon.api.ScriptedApi;
+import io.etcdagent.daemon.api.FakeAgentApi;
+import io.etcdagent.daemon.api.OpenApiSpec;
 import io.netty.buffer.ByteBuf;
 import io.netty.buffer.Unpooled;
 import io.netty.channel.ChannelHandlerContext;
@@ -45,7 +45,7 @@ final class AnyBytesTest {
 
     private final HttpServer server = new HttpServer(
             new HttpServer.Service(
-                    new Router(new ScriptedApi().routes(), "try sudo", new AuditLog(System::nanoTime)),
+                    new Router(new FakeAgentApi().routes(), "try sudo", new AuditLog(System::nanoTime)),
                     Runnable::run,
                     Runnable::run,
                     Runnable::run),
@@ -111,7 +111,7 @@ final class AnyBytesTest {
                         "/v1/operations",
                         List.of("Idempotency-Key: k"),
                         "{\"kind\":\"stop\",\"reason\":7,\"overrides\":[\"\u0000\"],\"settleSeconds\":1e308}"));
-        Stream<String> examples = new OpenApi()
+        Stream<String> examples = new OpenApiSpec()
                 .examples()
                 .map(example -> request(example.method(), example.target(), example.headers(), example.body()));
         return Stream.concat(examples, odd).map(text -> text.getBytes(StandardCharsets.UTF_8));

@@ -4,7 +4,7 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import io.etcdagent.daemon.api.ScriptedApi;
+import io.etcdagent.daemon.api.FakeAgentApi;
 import io.etcdagent.testkit.LoggedLines;
 import java.util.List;
 import java.util.Map;
@@ -129,7 +129,7 @@ class AuditTest {
 
     /** A router whose clock is set by the test. */
     private Router router() {
-        return new Router(new ScriptedApi().routes(), "try sudo", new AuditLog(nanos::get));
+        return new Router(new FakeAgentApi().routes(), "try sudo", new AuditLog(nanos::get));
     }
 
     private static Request reads(Caller caller) {

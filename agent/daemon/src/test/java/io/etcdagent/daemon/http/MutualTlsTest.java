@@ -85,7 +85,7 @@ class MutualTlsTest {
                         + "Content-Type: application/json\r\nContent-Length: " + body.length() + "\r\n\r\n" + body)
                 .readUntil("\r\n\r\n");
         assertTrue(answer.startsWith("HTTP/1.1 202 "), answer);
-        Caller caller = running.api.started.remove().caller();
+        Caller caller = running.api.startCalls.remove().caller();
         assertEquals(Role.OPERATE, caller.role());
         assertTrue(
                 caller.name().matches("certificate \"operator\" \\(cn:operator\\) from 127\\.[0-9.]+:[0-9]+"),

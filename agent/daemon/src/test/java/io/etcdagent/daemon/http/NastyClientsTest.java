@@ -90,7 +90,7 @@ class NastyClientsTest {
         reopen(RunningServer.impatient());
         AtomicLong written = new AtomicLong();
         CompletableFuture<String> end = new CompletableFuture<>();
-        running.api.dataStep = output -> {
+        running.api.onQuery = output -> {
             byte[] much = new byte[32 * 1024];
             try {
                 while (true) {
@@ -135,7 +135,7 @@ class NastyClientsTest {
 
     @Test
     void aClientThatPipelinesWithoutEndIsDisconnected() throws Exception {
-        running.api.gatesStep = () -> RunningServer.await(hold);
+        running.api.onGates = () -> RunningServer.await(hold);
         String all =
                 running.connect().send(RawClient.get("/v1/gates").repeat(100)).readToEnd();
         assertEquals(0, answers(all), all);
@@ -144,7 +144,7 @@ class NastyClientsTest {
     @Test
     void nothingMoreIsReadWhileARequestIsAnswered() throws Exception {
         CountDownLatch working = new CountDownLatch(1);
-        running.api.gatesStep = () -> {
+        running.api.onGates = () -> {
             working.countDown();
             RunningServer.await(hold);
         };
@@ -164,7 +164,7 @@ class NastyClientsTest {
         }
 
         assertEquals("", running.connect().readToEnd());
-        running.api.operationFollowers.take().follower().next(Samples.event(1, "still here"));
+        running.api.operationSubscriptions.take().subscriber().next(Samples.event(1, "still here"));
         clients.get(0).readUntil("still here");
     }
 
@@ -188,7 +188,7 @@ class NastyClientsTest {
     void requestsBeyondTheQueueAreRefusedAtOnceAndTheOthersAreAnswered() throws Exception {
         reopen(HttpServer.Limits.ofThisMachine());
         CountDownLatch working = new CountDownLatch(RunningServer.WORKERS);
-        running.api.gatesStep = () -> {
+        running.api.onGates = () -> {
             working.countDown();
             RunningServer.await(hold);
         };

@@ -5,7 +5,7 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertNotNull;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import io.etcdagent.daemon.api.ScriptedApi;
+import io.etcdagent.daemon.api.FakeAgentApi;
 import io.etcdagent.daemon.data.DataReader.WatchQuery;
 import io.etcdagent.protocol.OperationEvent;
 import io.etcdagent.testkit.Await;
@@ -74,7 +74,7 @@ class RemoteLimitsTest {
 
     private TlsClient busy(SSLContext context) throws Exception {
         CountDownLatch working = new CountDownLatch(1);
-        running().api.gatesStep = () -> {
+        running().api.onGates = () -> {
             working.countDown();
             RunningServer.await(hold);
         };
@@ -83,8 +83,8 @@ class RemoteLimitsTest {
         return client;
     }
 
-    private ScriptedApi.Following<OperationEvent> next() throws InterruptedException {
-        var following = running().api.operationFollowers.poll(60, TimeUnit.SECONDS);
+    private FakeAgentApi.Subscription<OperationEvent> next() throws InterruptedException {
+        var following = running().api.operationSubscriptions.poll(60, TimeUnit.SECONDS);
         assertNotNull(following);
         return following;
     }
@@ -125,7 +125,7 @@ class RemoteLimitsTest {
         connect(client("observer")).send(EVENTS).readUntil("\r\n\r\n");
         next();
 
-        first.follower().end();
+        first.subscriber().end();
         streaming.readUntil("0\r\n\r\n");
         other.send(EVENTS).readUntil("HTTP/1.1 200 ");
         var third = next();
@@ -151,9 +151,9 @@ class RemoteLimitsTest {
     void remoteClientsLeaveOneWatchToLocalOnes() throws Exception {
         open(TlsListener.Limits.usual());
         CountDownLatch left = new CountDownLatch(1);
-        running().api.dataStep = output -> {
+        running().api.onQuery = output -> {
             output.write("begun\n".getBytes(StandardCharsets.US_ASCII), 0, 6);
-            if (running().api.dataAsked.remove() instanceof WatchQuery) {
+            if (running().api.queries.remove() instanceof WatchQuery) {
                 output.whenGone(left::countDown);
                 RunningServer.await(hold);
             }
@@ -181,7 +181,7 @@ class RemoteLimitsTest {
     @Test
     void remoteClientsLeaveOneReadOfTheDataToLocalOnes() throws Exception {
         open(TlsListener.Limits.usual());
-        running().api.dataStep = output -> {
+        running().api.onQuery = output -> {
             output.write("begun\n".getBytes(StandardCharsets.US_ASCII), 0, 6);
             RunningServer.await(hold);
         };
@@ -256,7 +256,7 @@ class RemoteLimitsTest {
         open(TlsListener.Limits.usual());
         List<Throwable> uncaught = new CopyOnWriteArrayList<>();
         CompletableFuture<Thread> worker = new CompletableFuture<>();
-        running().api.gatesStep = () -> {
+        running().api.onGates = () -> {
             Thread.currentThread().setUncaughtExceptionHandler((thread, defect) -> uncaught.add(defect));
             worker.complete(Thread.currentThread());
             try {

@@ -4,8 +4,8 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertNotNull;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import io.etcdagent.daemon.api.FakeAgentApi;
 import io.etcdagent.daemon.api.Samples;
-import io.etcdagent.daemon.api.ScriptedApi;
 import io.etcdagent.protocol.OperationEvent;
 import io.etcdagent.testkit.Await;
 import io.etcdagent.testkit.LoggedLines;
@@ -60,8 +60,8 @@ class RemoteRenewalTest {
         return TestCertificates.create(directory.resolve("other"));
     }
 
-    private static ScriptedApi.Following<OperationEvent> next(RunningRemote running) throws InterruptedException {
-        var following = running.api.operationFollowers.poll(60, TimeUnit.SECONDS);
+    private static FakeAgentApi.Subscription<OperationEvent> next(RunningRemote running) throws InterruptedException {
+        var following = running.api.operationSubscriptions.poll(60, TimeUnit.SECONDS);
         assertNotNull(following);
         return following;
     }
@@ -127,7 +127,7 @@ class RemoteRenewalTest {
         running.show(running.issueServer("renewed"));
         awaitShown("renewed", running, operator);
 
-        following.follower().next(Samples.event(7, "settle"));
+        following.subscriber().next(Samples.event(7, "settle"));
         old.readUntil("settle");
     }
 

@@ -5,7 +5,7 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
-import io.etcdagent.daemon.api.ScriptedApi;
+import io.etcdagent.daemon.api.FakeAgentApi;
 import io.etcdagent.daemon.http.Router.Route;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -25,7 +25,7 @@ class RolesTest {
      */
     @Test
     void everyRouteNeedsItsRole() {
-        for (Route route : new ScriptedApi().routes()) {
+        for (Route route : new FakeAgentApi().routes()) {
             List<Route> reached = new ArrayList<>();
             Route standIn = new Route(route.method(), route.path(), route.role(), route.mediaType(), request -> {
                 reached.add(route);
@@ -75,7 +75,7 @@ class RolesTest {
             List<Process> looking = new ArrayList<>();
             CountDownLatch asked = new CountDownLatch(1);
             CountDownLatch answer = new CountDownLatch(1);
-            running.api.gatesStep = () -> {
+            running.api.onGates = () -> {
                 asked.countDown();
                 RunningServer.await(answer);
             };

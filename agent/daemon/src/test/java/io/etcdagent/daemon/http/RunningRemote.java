@@ -1,6 +1,6 @@
 package io.etcdagent.daemon.http;
 
-import io.etcdagent.daemon.api.ScriptedApi;
+import io.etcdagent.daemon.api.FakeAgentApi;
 import io.etcdagent.daemon.testing.TestTime;
 import io.etcdagent.testkit.Await;
 import io.etcdagent.testkit.LoopbackAddresses;
@@ -38,7 +38,7 @@ public final class RunningRemote implements AutoCloseable {
             CertificateRoles.Name.list("dns:inspector.example"),
             CertificateRoles.Name.list("cn:operator"));
 
-    final ScriptedApi api = new ScriptedApi();
+    final FakeAgentApi api = new FakeAgentApi();
     final Path directory;
     final TestCertificates authority;
     final TlsListener.Files files;

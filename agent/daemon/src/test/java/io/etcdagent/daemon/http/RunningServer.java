@@ -1,6 +1,6 @@
 package io.etcdagent.daemon.http;
 
-import io.etcdagent.daemon.api.ScriptedApi;
+import io.etcdagent.daemon.api.FakeAgentApi;
 import io.etcdagent.daemon.storage.ReadAccess;
 import io.netty.channel.EventLoopGroup;
 import io.netty.channel.MultiThreadIoEventLoopGroup;
@@ -28,7 +28,7 @@ public final class RunningServer implements AutoCloseable {
     /** Far more than a busy machine needs. */
     private static final Duration AMPLE = Duration.ofSeconds(60);
 
-    public final ScriptedApi api = new ScriptedApi();
+    public final FakeAgentApi api = new FakeAgentApi();
     public final Path directory;
     public final Path socket;
     public final UnixListener server;

@@ -5,7 +5,7 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import io.etcdagent.daemon.api.ScriptedApi;
+import io.etcdagent.daemon.api.FakeAgentApi;
 import io.netty.channel.EventLoopGroup;
 import io.netty.channel.MultiThreadIoEventLoopGroup;
 import io.netty.channel.epoll.EpollIoHandler;
@@ -161,7 +161,7 @@ class SocketFileTest {
     private UnixListener open() throws IOException {
         return UnixListener.open(
                 socket,
-                new ScriptedApi().routes(),
+                new FakeAgentApi().routes(),
                 HttpServer.Limits.ofThisMachine(),
                 loops,
                 Runnable::run,

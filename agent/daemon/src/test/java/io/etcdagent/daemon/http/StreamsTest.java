@@ -7,8 +7,8 @@ import static org.junit.jupiter.api.Assertions.assertTimeout;
 import static org.junit.jupiter.api.Assertions.assertTimeoutPreemptively;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import io.etcdagent.daemon.api.FakeAgentApi;
 import io.etcdagent.daemon.api.Samples;
-import io.etcdagent.daemon.api.ScriptedApi;
 import io.etcdagent.daemon.data.Output;
 import io.etcdagent.daemon.data.OutputGone;
 import io.etcdagent.protocol.OperationEvent;
@@ -48,8 +48,8 @@ class StreamsTest {
         running = new RunningServer(limits);
     }
 
-    private ScriptedApi.Following<OperationEvent> next() throws InterruptedException {
-        var following = running.api.operationFollowers.poll(60, TimeUnit.SECONDS);
+    private FakeAgentApi.Subscription<OperationEvent> next() throws InterruptedException {
+        var following = running.api.operationSubscriptions.poll(60, TimeUnit.SECONDS);
         assertNotNull(following);
         return following;
     }
@@ -63,8 +63,8 @@ class StreamsTest {
     void aConnectionGoesOnAfterAStreamHasEnded() throws Exception {
         RawClient client = running.connect().send(EVENTS + RawClient.get("/livez"));
         var following = next();
-        following.follower().next(Samples.event(1, "queue"));
-        following.follower().end();
+        following.subscriber().next(Samples.event(1, "queue"));
+        following.subscriber().end();
         String all = client.readUntil("ok\n");
         assertTrue(all.indexOf(END + "HTTP/1.1 200") > 0, all);
         assertTrue(following.closed().await(60, TimeUnit.SECONDS));
@@ -101,8 +101,8 @@ class StreamsTest {
         var following = next();
         client.close();
         while (following.closed().getCount() > 0) {
-            synchronized (running.api.source) {
-                following.follower().next(Samples.event(1, "queue"));
+            synchronized (running.api.publisherLock) {
+                following.subscriber().next(Samples.event(1, "queue"));
             }
         }
     }
@@ -116,7 +116,7 @@ class StreamsTest {
         int most = 1000;
         int sent = 0;
         while (following.closed().getCount() > 0 && sent < most) {
-            following.follower().next(large);
+            following.subscriber().next(large);
             sent++;
         }
         assertTrue(following.closed().await(60, TimeUnit.SECONDS), sent + " events were taken");
@@ -126,11 +126,11 @@ class StreamsTest {
 
     @Test
     void followerGetsAllEarlierEventsHoweverManyThereAre() throws Exception {
-        running.api.soFar = Collections.nCopies(64, Samples.event(1, "x".repeat(16 * 1024)));
+        running.api.pastEvents = Collections.nCopies(64, Samples.event(1, "x".repeat(16 * 1024)));
         RawClient client = running.connect().send(EVENTS);
         var following = next();
-        following.follower().next(Samples.event(2, "and then this"));
-        following.follower().end();
+        following.subscriber().next(Samples.event(2, "and then this"));
+        following.subscriber().end();
         assertTrue(client.readUntil(END).contains("and then this"));
     }
 
@@ -139,8 +139,8 @@ class StreamsTest {
         RawClient client =
                 running.connect().send("GET /v1/operations/5f3a/events HTTP/1.0\r\nConnection: keep-alive\r\n\r\n");
         var following = next();
-        following.follower().next(Samples.event(1, "queue"));
-        following.follower().end();
+        following.subscriber().next(Samples.event(1, "queue"));
+        following.subscriber().end();
         String all = client.readToEnd();
         String line = Messages.toJson(Samples.event(1, "queue")) + '\n';
         assertEquals(line, all.substring(all.indexOf("\r\n\r\n") + 4));
@@ -151,7 +151,7 @@ class StreamsTest {
         RawClient follower = running.connect().send(EVENTS);
         var following = next();
         RawClient idle = running.connect().send(EVENTS);
-        next().follower().end();
+        next().subscriber().end();
         idle.readUntil(END);
         // Otherwise it would wait for 20 s.
         assertTimeout(Duration.ofSeconds(10), running.server::close);
@@ -165,7 +165,7 @@ class StreamsTest {
         List<String> lines = IntStream.range(0, 100)
                 .mapToObj(number -> number + "x".repeat(32 * 1024))
                 .toList();
-        running.api.dataStep = output -> {
+        running.api.onQuery = output -> {
             for (String line : lines) {
                 write(output, line + '\n');
             }
@@ -179,19 +179,19 @@ class StreamsTest {
 
     @Test
     void failureIsAProblemBeforeTheFirstLineAndTheLastLineAfterIt() throws Exception {
-        running.api.dataStep = output -> {
+        running.api.onQuery = output -> {
             throw ProblemType.UNAVAILABLE.refusal("etcd is away");
         };
         Curl.Answer refused = running.curl("http://l/v1/tables");
         assertEquals(503, refused.status());
         assertTrue(refused.body().contains("etcd is away"), refused.body());
 
-        running.api.dataStep = output -> {
+        running.api.onQuery = output -> {
             write(output, LINE);
             throw ProblemType.COMPACTED.refusal("it is gone");
         };
         assertUnfinished(ProblemType.COMPACTED);
-        running.api.dataStep = output -> {
+        running.api.onQuery = output -> {
             write(output, LINE);
             throw new IllegalStateException("a defect");
         };
@@ -211,7 +211,7 @@ class StreamsTest {
     void refusedRequestsLeaveNothingBehindOnTheirConnection() throws Exception {
         AtomicInteger kept = new AtomicInteger();
         AtomicInteger asked = new AtomicInteger();
-        running.api.dataStep = output -> {
+        running.api.onQuery = output -> {
             output.whenGone(kept::incrementAndGet);
             throw ProblemType.COMPACTED.refusal("refused as number " + asked.incrementAndGet() + "!");
         };
@@ -221,7 +221,7 @@ class StreamsTest {
         }
         assertEquals(200, kept.get());
         CountDownLatch told = new CountDownLatch(1);
-        running.api.dataStep = output -> {
+        running.api.onQuery = output -> {
             output.whenGone(told::countDown);
             write(output, LINE);
             RunningServer.await(told);
@@ -236,7 +236,7 @@ class StreamsTest {
     @Test
     void aBodyOfAKnownLengthIsCutOffWhereItEndsTooSoon() throws Exception {
         for (boolean fails : new boolean[] {true, false}) {
-            running.api.dataStep = output -> {
+            running.api.onQuery = output -> {
                 output.expect(LINE.length() * 2L);
                 write(output, LINE);
                 if (fails) {

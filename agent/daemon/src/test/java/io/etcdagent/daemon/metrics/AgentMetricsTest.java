@@ -185,7 +185,7 @@ class AgentMetricsTest {
     }
 
     private static HealthReport report() {
-        HealthReport report = Samples.healthBecause("an alarm");
+        HealthReport report = Samples.degradedHealth("an alarm");
         return new HealthReport(
                 report.cluster(),
                 List.of(new MemberHealth(

@@ -47,55 +47,55 @@ import java.util.concurrent.atomic.AtomicInteger;
  * A fake agent, which answers as a test says. The tests that use it are about HTTP. The real agent has tests of its
  * own, and could not be made to answer late, wrongly or too much when a test needs that.
  */
-public final class ScriptedApi
+public final class FakeAgentApi
         implements AgentApi.Health, AgentApi.Operations, AgentApi.Rollouts, AgentApi.Locks, AgentApi.Data {
 
     /** What {@link #start} was called with. */
-    public record Started(OperationRequest request, Optional<IdempotencyKey> key, Caller caller) {}
+    public record StartCall(OperationRequest request, Optional<IdempotencyKey> key, Caller caller) {}
 
     /** A follower, and whether it has unsubscribed. */
-    public record Following<T>(Response.Subscriber<? super T> follower, CountDownLatch closed) {}
+    public record Subscription<T>(Response.Subscriber<? super T> subscriber, CountDownLatch closed) {}
 
     public volatile HealthReport health = Samples.health(Verdict.HEALTHY, Verdict.HEALTHY, false);
-    public final Queue<Started> started = new ConcurrentLinkedQueue<>();
+    public final Queue<StartCall> startCalls = new ConcurrentLinkedQueue<>();
     /**
      * Locked while a follower of an operation unsubscribes, as by a source that also holds it while it sends events.
      */
-    public final Object source = new Object();
+    public final Object publisherLock = new Object();
 
     /** The events that a new follower of an operation gets at once. */
-    public volatile List<OperationEvent> soFar = List.of();
+    public volatile List<OperationEvent> pastEvents = List.of();
 
-    public final BlockingQueue<Following<OperationEvent>> operationFollowers = new LinkedBlockingQueue<>();
-    public final BlockingQueue<Following<RolloutView>> rolloutFollowers = new LinkedBlockingQueue<>();
+    public final BlockingQueue<Subscription<OperationEvent>> operationSubscriptions = new LinkedBlockingQueue<>();
+    public final BlockingQueue<Subscription<RolloutView>> rolloutSubscriptions = new LinkedBlockingQueue<>();
 
     /** How often a fresh report was requested. */
-    final AtomicInteger freshAsked = new AtomicInteger();
+    final AtomicInteger refreshCount = new AtomicInteger();
 
     /** The queries about the data. */
-    public final BlockingQueue<Query> dataAsked = new LinkedBlockingQueue<>();
+    public final BlockingQueue<Query> queries = new LinkedBlockingQueue<>();
 
     /** Writes the answers to queries about the data. */
-    public volatile Writing dataStep = output -> {};
+    public volatile QueryHandler onQuery = output -> {};
 
     /** Something that writes. */
     @FunctionalInterface
-    public interface Writing {
+    public interface QueryHandler {
         void run(Output output) throws ApiException, OutputGone;
     }
 
     /** Runs inside {@link #gates}: a test makes it block or throw. */
-    public volatile Step gatesStep = () -> {};
+    public volatile GatesHandler onGates = () -> {};
 
     /** A step that may refuse the request. */
     @FunctionalInterface
-    public interface Step {
+    public interface GatesHandler {
         void run() throws ApiException;
     }
 
     @Override
     public HealthReport freshHealth() {
-        freshAsked.incrementAndGet();
+        refreshCount.incrementAndGet();
         return health();
     }
 
@@ -112,7 +112,7 @@ public final class ScriptedApi
                 this,
                 this,
                 this,
-                (by, reason, force) -> new AcceptedRollback("cdf818194e3a8c32", 42, List.of("etcd-3"), "r-1"),
+                (requestedBy, reason, force) -> new AcceptedRollback("cdf818194e3a8c32", 42, List.of("etcd-3"), "r-1"),
                 () -> Samples.BACKUPS,
                 request -> Samples.BACKUPS,
                 () -> Samples.METRICS);
@@ -136,7 +136,7 @@ public final class ScriptedApi
 
     @Override
     public GatesReport gates() throws ApiException {
-        gatesStep.run();
+        onGates.run();
         return Samples.GATES;
     }
 
@@ -166,10 +166,10 @@ public final class ScriptedApi
     @Override
     public OperationView start(OperationRequest request, Optional<IdempotencyKey> key, Caller caller)
             throws ApiException {
-        started.add(new Started(request, key, caller));
+        startCalls.add(new StartCall(request, key, caller));
         if (request.allowOutage()) {
             throw new ApiException(ProblemType.REFUSED_BY_GATE.because(
-                    "Member etcd-1 (7c37f7dc10558fae) is not stopped.", List.of(Samples.CLOSED_GATE)));
+                    "Member etcd-1 (7c37f7dc10558fae) is not stopped.", List.of(Samples.FAILED_GATE)));
         }
         return Samples.operation(OperationState.RUNNING, "waits for the lock");
     }
@@ -181,15 +181,15 @@ public final class ScriptedApi
 
     @Override
     public OperationView operation(String id) throws ApiException {
-        return known(id, OperationState.RUNNING);
+        return findOperation(id, OperationState.RUNNING);
     }
 
     @Override
     public OperationView cancel(String id, Caller caller) throws ApiException {
-        return known(id, OperationState.CANCELED);
+        return findOperation(id, OperationState.CANCELED);
     }
 
-    private static OperationView known(String id, OperationState state) throws ApiException {
+    private static OperationView findOperation(String id, OperationState state) throws ApiException {
         if (!id.equals(Samples.OPERATION_ID)) {
             throw ProblemType.NOT_FOUND.refusal("No operation has the id " + id + '.');
         }
@@ -197,12 +197,12 @@ public final class ScriptedApi
     }
 
     @Override
-    public Runnable followOperation(String id, Response.Subscriber<? super OperationEvent> follower) {
-        soFar.forEach(follower::next);
+    public Runnable followOperation(String id, Response.Subscriber<? super OperationEvent> subscriber) {
+        pastEvents.forEach(subscriber::next);
         CountDownLatch closed = new CountDownLatch(1);
-        operationFollowers.add(new Following<>(follower, closed));
+        operationSubscriptions.add(new Subscription<>(subscriber, closed));
         return () -> {
-            synchronized (source) {
+            synchronized (publisherLock) {
                 closed.countDown();
             }
         };
@@ -219,8 +219,8 @@ public final class ScriptedApi
     }
 
     @Override
-    public RolloutView changeRollout(RolloutState to, RolloutChangeRequest request, Caller caller) {
-        return Samples.rollout(to);
+    public RolloutView changeRollout(RolloutState targetState, RolloutChangeRequest request, Caller caller) {
+        return Samples.rollout(targetState);
     }
 
     @Override
@@ -229,9 +229,9 @@ public final class ScriptedApi
     }
 
     @Override
-    public void answer(Query question, Output output) throws ApiException, OutputGone {
-        dataAsked.add(question);
-        dataStep.run(output);
+    public void execute(Query query, Output output) throws ApiException, OutputGone {
+        queries.add(query);
+        onQuery.run(output);
     }
 
     @Override
@@ -246,9 +246,9 @@ public final class ScriptedApi
     }
 
     @Override
-    public Runnable followRollout(Response.Subscriber<? super RolloutView> follower) {
+    public Runnable followRollout(Response.Subscriber<? super RolloutView> subscriber) {
         CountDownLatch closed = new CountDownLatch(1);
-        rolloutFollowers.add(new Following<>(follower, closed));
+        rolloutSubscriptions.add(new Subscription<>(subscriber, closed));
         return closed::countDown;
     }
 }

@@ -31,28 +31,28 @@ import org.jspecify.annotations.Nullable;
  * <p>It is stricter than clients are with answers: an unknown field refuses the request, because if a misspelt
  * {@code dryRun} were skipped, etcd would be stopped.
  */
-final class RequestReader {
+final class RequestParser {
 
-    private static final Pattern STEP = Pattern.compile("[a-z0-9][a-z0-9._-]*");
-    private static final Pattern KEY = Pattern.compile("[\\x21-\\x7e]{1,128}");
+    private static final Pattern HOOK_NAME = Pattern.compile("[a-z0-9][a-z0-9._-]*");
+    private static final Pattern IDEMPOTENCY_KEY = Pattern.compile("[\\x21-\\x7e]{1,128}");
     private static final Pattern VERSION = Pattern.compile("v?[0-9]{1,6}([.][0-9]{1,6}){0,2}");
 
-    private static final int LARGEST_BUDGET = 100;
-    private static final int REASON_CHARACTERS = 500;
-    private static final double LONGEST_SETTLE_SECONDS = 3600;
+    private static final int MAX_FAILURE_BUDGET = 100;
+    private static final int MAX_REASON_LENGTH = 500;
+    private static final double MAX_SETTLE_SECONDS = 3600;
 
-    private RequestReader() {}
+    private RequestParser() {}
 
     static OperationRequest operation(Request request) throws ApiException {
         OperationRequest operation = read(request, OperationRequest.class);
         checkReason(operation.reason());
-        checkBetween(operation.hook());
+        checkHook(operation.hook());
         checkSettle(operation.settleSeconds());
         // Whether these gates can be overridden is checked later. Here only the reason is required.
         require(
                 operation.overrides() == null
                         || operation.overrides().isEmpty()
-                        || !reason(operation.reason()).isEmpty(),
+                        || !normalizeReason(operation.reason()).isEmpty(),
                 "\"overrides\" need a \"reason\": it is kept for the audit.");
         require(
                 operation.keepRevisions() == null
@@ -68,17 +68,17 @@ final class RequestReader {
     static RolloutRequest rollout(Request request) throws ApiException {
         RolloutRequest rollout = read(request, RolloutRequest.class);
         checkReason(rollout.reason());
-        checkBetween(rollout.hook());
+        checkHook(rollout.hook());
         checkSettle(rollout.settleSeconds());
         require(
                 rollout.hook() == null || rollout.kind() != RolloutKind.DEFRAGMENT,
                 "\"hook\" is for restarts: a defragmentation stops nothing.");
         require(
-                rollout.failureBudget() >= 0 && rollout.failureBudget() <= LARGEST_BUDGET,
-                "\"failureBudget\" must be between 0 and " + LARGEST_BUDGET + '.');
-        String newest = rollout.ifVersionOlderThan();
+                rollout.failureBudget() >= 0 && rollout.failureBudget() <= MAX_FAILURE_BUDGET,
+                "\"failureBudget\" must be between 0 and " + MAX_FAILURE_BUDGET + '.');
+        String version = rollout.ifVersionOlderThan();
         require(
-                newest == null || VERSION.matcher(newest).matches(),
+                version == null || VERSION.matcher(version).matches(),
                 "\"ifVersionOlderThan\" must be a version of etcd, such as 3.5.0.");
         List<String> members = rollout.members();
         require(
@@ -116,12 +116,12 @@ final class RequestReader {
      * same digest, however they were written. So it is made from the agent's own JSON, which orders the fields and
      * leaves out those without a value.
      */
-    static Optional<IdempotencyKey> key(Request request, Record meant) throws ApiException {
+    static Optional<IdempotencyKey> idempotencyKey(Request request, Record body) throws ApiException {
         Optional<String> value = request.header(Routes.IDEMPOTENCY_KEY);
         require(
-                value.isEmpty() || KEY.matcher(value.get()).matches(),
+                value.isEmpty() || IDEMPOTENCY_KEY.matcher(value.get()).matches(),
                 "Idempotency-Key must be 1 to 128 visible ASCII characters.");
-        return value.map(key -> new IdempotencyKey(key, digest(request.target() + '\n' + Messages.toJson(meant))));
+        return value.map(key -> new IdempotencyKey(key, digest(request.target() + '\n' + Messages.toJson(body))));
     }
 
     private static String digest(String text) {
@@ -145,32 +145,32 @@ final class RequestReader {
     private static void checkReason(@Nullable String reason) throws ApiException {
         require(
                 reason == null
-                        || (reason.length() <= REASON_CHARACTERS
+                        || (reason.length() <= MAX_REASON_LENGTH
                                 && reason.codePoints().noneMatch(Character::isISOControl)),
-                "\"reason\" must be one line of at most " + REASON_CHARACTERS + " characters.");
+                "\"reason\" must be one line of at most " + MAX_REASON_LENGTH + " characters.");
     }
 
-    private static void checkBetween(@Nullable String between) throws ApiException {
+    private static void checkHook(@Nullable String hook) throws ApiException {
         require(
-                between == null || STEP.matcher(between).matches(),
+                hook == null || HOOK_NAME.matcher(hook).matches(),
                 "\"hook\" must name a file in /etc/etcd-agent/between.d: lower-case letters, digits, dot, underscore"
                         + " and hyphen, the first a letter or a digit.");
     }
 
     private static void checkSettle(@Nullable Double seconds) throws ApiException {
         require(
-                seconds == null || (seconds >= 0 && seconds <= LONGEST_SETTLE_SECONDS),
-                "\"settleSeconds\" must be between 0 and " + (int) LONGEST_SETTLE_SECONDS + '.');
+                seconds == null || (seconds >= 0 && seconds <= MAX_SETTLE_SECONDS),
+                "\"settleSeconds\" must be between 0 and " + (int) MAX_SETTLE_SECONDS + '.');
     }
 
     /** The reason as it is kept, after it was checked; empty if none was given. */
-    static String reason(@Nullable String checked) {
-        return Objects.requireNonNullElse(checked, "").strip();
+    static String normalizeReason(@Nullable String reason) {
+        return Objects.requireNonNullElse(reason, "").strip();
     }
 
-    private static void require(boolean holds, String otherwise) throws ApiException {
-        if (!holds) {
-            throw ProblemType.BAD_REQUEST.refusal(otherwise + " Nothing was done.");
+    private static void require(boolean condition, String message) throws ApiException {
+        if (!condition) {
+            throw ProblemType.BAD_REQUEST.refusal(message + " Nothing was done.");
         }
     }
 }

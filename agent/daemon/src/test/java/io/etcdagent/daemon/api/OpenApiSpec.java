@@ -22,9 +22,9 @@ import org.snakeyaml.engine.v2.api.Load;
 import org.snakeyaml.engine.v2.api.LoadSettings;
 
 /** The description of the API for tests: which requests there are, and what their answers must look like. */
-public final class OpenApi {
+public final class OpenApiSpec {
 
-    private final Node document = Node.ofDescription();
+    private final Node document = Node.loadSpec();
 
     /**
      * A request that the description gives as an example.
@@ -38,7 +38,7 @@ public final class OpenApi {
     /** Every route, by method and path. */
     Map<String, Node> operations() {
         Map<String, Node> operations = new LinkedHashMap<>();
-        document.at("paths")
+        document.get("paths")
                 .forEach((path, item) -> item.forEach((method, operation) -> {
                     if (!method.equals("parameters")) {
                         operations.put(method.toUpperCase(Locale.ROOT) + " " + path, operation);
@@ -62,32 +62,32 @@ public final class OpenApi {
         String path = route.split(" ", 2)[1];
         Node operation = operation(route);
         List<Node> parameters = new ArrayList<>();
-        for (Node holder : List.of(document.at("paths").at(path), operation)) {
+        for (Node holder : List.of(document.get("paths").get(path), operation)) {
             if (holder.has("parameters")) {
-                holder.at("parameters").items().forEach(each -> parameters.add(each.resolved(document)));
+                holder.get("parameters").items().forEach(parameter -> parameters.add(parameter.resolve(document)));
             }
         }
         String target = path;
         for (Node parameter : parameters) {
-            if (parameter.at("in").text().equals("path")) {
+            if (parameter.get("in").text().equals("path")) {
                 target = target.replace(
-                        "{" + parameter.at("name").text() + "}",
-                        encoded(parameter.at("example").text()));
+                        "{" + parameter.get("name").text() + "}",
+                        urlEncode(parameter.get("example").text()));
             }
         }
         List<Example> examples = new ArrayList<>();
         for (String body : bodies(operation)) {
             examples.add(new Example(method, target, List.of(), body));
         }
-        String first = examples.get(0).body();
+        String defaultBody = examples.get(0).body();
         for (Node parameter : parameters) {
-            String name = parameter.at("name").text();
-            String value = parameter.at("example").text();
-            String where = parameter.at("in").text();
-            if (where.equals("query")) {
-                examples.add(new Example(method, target + "?" + name + "=" + encoded(value), List.of(), first));
-            } else if (where.equals("header")) {
-                examples.add(new Example(method, target, List.of(name + ": " + value), first));
+            String name = parameter.get("name").text();
+            String value = parameter.get("example").text();
+            String location = parameter.get("in").text();
+            if (location.equals("query")) {
+                examples.add(new Example(method, target + "?" + name + "=" + urlEncode(value), List.of(), defaultBody));
+            } else if (location.equals("header")) {
+                examples.add(new Example(method, target, List.of(name + ": " + value), defaultBody));
             }
         }
         return examples;
@@ -98,25 +98,28 @@ public final class OpenApi {
         if (!operation.has("requestBody")) {
             return List.of("");
         }
-        Node examples =
-                operation.at("requestBody").at("content").at("application/json").at("examples");
+        Node examples = operation
+                .get("requestBody")
+                .get("content")
+                .get("application/json")
+                .get("examples");
         return examples.keys().stream()
-                .map(name -> json(examples.at(name).at("value").value()))
+                .map(name -> toJson(examples.get(name).get("value").value()))
                 .toList();
     }
 
-    private static String encoded(String text) {
+    private static String urlEncode(String text) {
         return text.replace("%", "%25").replace("/", "%2F").replace(" ", "%20");
     }
 
-    private static String json(Object value) {
+    private static String toJson(Object value) {
         if (value instanceof Map<?, ?> map) {
             return map.entrySet().stream()
-                    .map(entry -> json(String.valueOf(entry.getKey())) + ":" + json(entry.getValue()))
+                    .map(entry -> toJson(String.valueOf(entry.getKey())) + ":" + toJson(entry.getValue()))
                     .collect(Collectors.joining(",", "{", "}"));
         }
         if (value instanceof List<?> list) {
-            return list.stream().map(OpenApi::json).collect(Collectors.joining(",", "[", "]"));
+            return list.stream().map(OpenApiSpec::toJson).collect(Collectors.joining(",", "[", "]"));
         }
         return value instanceof String text
                 ? '"' + text.replace("\\", "\\\\").replace("\"", "\\\"") + '"'
@@ -127,16 +130,17 @@ public final class OpenApi {
      * Fails unless the description allows this answer for the route: its status, its media type and its messages.
      * {@link OpenApiTest} compares the schemas of the messages with their records.
      */
-    void check(String route, Curl.Answer answer) {
-        Node responses = operation(route).at("responses");
+    void assertMatches(String route, Curl.Answer answer) {
+        Node responses = operation(route).get("responses");
         String status = Integer.toString(answer.status());
-        Node response = responses.at(responses.has(status) ? status : "default").resolved(document);
+        Node response =
+                responses.get(responses.has(status) ? status : "default").resolve(document);
         String type = answer.header("content-type").split(";", 2)[0];
         assertTrue(
-                response.at("content").has(type),
+                response.get("content").has(type),
                 () -> route + " answered " + status + " with " + type + ", which is not described: " + answer.body());
         if (response.has("headers")) {
-            response.at("headers")
+            response.get("headers")
                     .keys()
                     .forEach(name -> assertFalse(
                             answer.header(name.toLowerCase(Locale.ROOT)).isEmpty(),
@@ -144,42 +148,42 @@ public final class OpenApi {
         }
         if (type.endsWith("json")) {
             String schema =
-                    response.at("content").at(type).at("schema").at("$ref").text();
+                    response.get("content").get(type).get("schema").get("$ref").text();
             answer.body()
                     .lines()
                     .filter(line -> !line.isEmpty())
-                    .forEach(line -> read(line, schema.substring(schema.lastIndexOf('/') + 1), route));
+                    .forEach(line -> assertParses(line, schema.substring(schema.lastIndexOf('/') + 1), route));
         }
     }
 
-    private static void read(String json, String message, String route) {
+    private static void assertParses(String json, String schemaName, String route) {
         try {
             Messages.readStrict(
                     json.getBytes(StandardCharsets.UTF_8),
-                    Class.forName("io.etcdagent.protocol." + message).asSubclass(Record.class));
+                    Class.forName("io.etcdagent.protocol." + schemaName).asSubclass(Record.class));
         } catch (MalformedMessageException | ClassNotFoundException e) {
-            throw new AssertionError(route + " answered what is no " + message + ": " + json, e);
+            throw new AssertionError(route + " answered what is no " + schemaName + ": " + json, e);
         }
     }
 
     /** Whether the description lists this status for the route, and not as an error. */
-    boolean isSuccess(String route, Curl.Answer answer) {
-        return operation(route).at("responses").has(Integer.toString(answer.status()));
+    boolean isSuccess(String route, Curl.Answer response) {
+        return operation(route).get("responses").has(Integer.toString(response.status()));
     }
 
     /** A place in the document. */
-    record Node(Object value, String place) {
+    record Node(Object value, String path) {
 
-        static Node ofDescription() {
+        static Node loadSpec() {
             Object document = new Load(LoadSettings.builder().build()).loadFromString(AgentRoutes.openApi());
             return new Node(document, "etcd-agent.yaml");
         }
 
         /** This node, or the one that it refers to. */
-        Node resolved(Node document) {
+        Node resolve(Node document) {
             return has("$ref")
-                    ? Stream.of(at("$ref").text().substring(2).split("/", -1))
-                            .reduce(document, Node::at, (first, second) -> second)
+                    ? Stream.of(get("$ref").text().substring(2).split("/", -1))
+                            .reduce(document, Node::get, (first, second) -> second)
                     : this;
         }
 
@@ -187,12 +191,12 @@ public final class OpenApi {
             return map().containsKey(key);
         }
 
-        Node at(String key) {
+        Node get(String key) {
             Object child = map().get(key);
             if (child == null) {
-                throw new AssertionError(place + " has no " + key);
+                throw new AssertionError(path + " has no " + key);
             }
-            return new Node(child, place + " > " + key);
+            return new Node(child, path + " > " + key);
         }
 
         Set<String> keys() {
@@ -200,7 +204,7 @@ public final class OpenApi {
         }
 
         void forEach(BiConsumer<String, Node> action) {
-            keys().forEach(key -> action.accept(key, at(key)));
+            keys().forEach(key -> action.accept(key, get(key)));
         }
 
         String text() {
@@ -212,7 +216,7 @@ public final class OpenApi {
         }
 
         List<Node> items() {
-            return ((List<?>) value).stream().map(item -> new Node(item, place)).toList();
+            return ((List<?>) value).stream().map(item -> new Node(item, path)).toList();
         }
 
         private Map<?, ?> map() {
