@@ -70,8 +70,8 @@ final class AgentOptions {
             Transport transport = new TlsTransport(AgentAddress.parse(host), cert, key, cacert);
             requireNotWorldReadable(key);
             return transport;
-        } catch (TlsFilesException | IllegalArgumentException unusable) {
-            throw usage(String.valueOf(unusable.getMessage()));
+        } catch (TlsFilesException | IllegalArgumentException e) {
+            throw usage(String.valueOf(e.getMessage()));
         }
     }
 
@@ -94,7 +94,7 @@ final class AgentOptions {
                 throw usage("every user on this host can read the private key " + key + "; protect it first: chmod o= "
                         + key);
             }
-        } catch (IOException | UnsupportedOperationException unknown) {
+        } catch (IOException | UnsupportedOperationException e) {
             // The key was read just now, so the file system does not know these permissions, and there is nothing to
             // refuse.
             return;

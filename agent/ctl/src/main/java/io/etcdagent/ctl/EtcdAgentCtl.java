@@ -133,11 +133,11 @@ final class EtcdAgentCtl {
     <T> T request(AgentCall<T> request) throws AgentException, CommandException {
         try {
             return request.call(agent());
-        } catch (AgentProblemException problem) {
-            if (problem.problem().status() == CONFLICT && problem.gates().isEmpty()) {
-                throw new CommandException(ExitCode.REFUSED, String.valueOf(problem.getMessage()));
+        } catch (AgentProblemException e) {
+            if (e.problem().status() == CONFLICT && e.gates().isEmpty()) {
+                throw new CommandException(ExitCode.REFUSED, String.valueOf(e.getMessage()));
             }
-            throw problem;
+            throw e;
         }
     }
 

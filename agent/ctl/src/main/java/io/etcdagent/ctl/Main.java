@@ -222,14 +222,14 @@ public final class Main {
                 throw CommandException.usage("-o classic works only with health");
             }
             return command.run(ctl).code();
-        } catch (CommandException failure) {
-            return report(failure, line).code();
-        } catch (AgentException failure) {
-            return report(failure, command).code();
-        } catch (Exception defect) {
+        } catch (CommandException e) {
+            return report(e, line).code();
+        } catch (AgentException e) {
+            return report(e, command).code();
+        } catch (Exception e) {
             say("internal error; this is a bug, please report it with these lines:");
             StringWriter trace = new StringWriter();
-            defect.printStackTrace(new PrintWriter(trace));
+            e.printStackTrace(new PrintWriter(trace));
             trace.toString().lines().forEach(this::hint);
             return ExitCode.FAILED.code();
         }

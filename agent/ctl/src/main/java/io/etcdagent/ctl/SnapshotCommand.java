@@ -56,8 +56,8 @@ final class SnapshotCommand implements Subcommand {
         try (Download download = ctl.agent().snapshot(from, EtcdAgentCtl.IDLE_TIMEOUT)) {
             result =
                     target.save(download, received -> showProgress(ctl.terminal(), received, download.contentLength()));
-        } catch (IOException failure) {
-            throw new CommandException(ExitCode.FAILED, "no snapshot was saved: " + failure.getMessage());
+        } catch (IOException e) {
+            throw new CommandException(ExitCode.FAILED, "no snapshot was saved: " + e.getMessage());
         } finally {
             if (progressShown) {
                 ctl.terminal().err().print(CLEAR_LINE);

@@ -349,7 +349,7 @@ final class Agent implements AutoCloseable {
         try {
             return Files.readString(Path.of("/proc/sys/kernel/hostname"), StandardCharsets.UTF_8)
                     .strip();
-        } catch (IOException unreadable) {
+        } catch (IOException e) {
             return "localhost";
         }
     }
@@ -550,8 +550,8 @@ final class Agent implements AutoCloseable {
         threads.close();
         try {
             state.close();
-        } catch (IOException failure) {
-            log.warn("{}", failure.getMessage());
+        } catch (IOException e) {
+            log.warn("{}", e.getMessage());
         }
     }
 }

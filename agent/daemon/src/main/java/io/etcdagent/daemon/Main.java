@@ -220,8 +220,8 @@ public final class Main {
             return Optional.of(report(SettingValues.of(Map.of())
                     .overriddenBy(ofService, file.toString())
                     .overriddenBy(environment, "environment")));
-        } catch (IOException unreadable) {
-            fail(USAGE, file + " cannot be read: " + unreadable.getMessage());
+        } catch (IOException e) {
+            fail(USAGE, file + " cannot be read: " + e.getMessage());
             return Optional.empty();
         }
     }
@@ -265,8 +265,8 @@ public final class Main {
                             "shutdown"));
             agent.start();
             awaitReasonToRestart(report, agent);
-        } catch (IOException | UnitException failure) {
-            err.println(start + failure.getMessage());
+        } catch (IOException | UnitException e) {
+            err.println(start + e.getMessage());
         }
         status.set(FAILED);
         return FAILED;

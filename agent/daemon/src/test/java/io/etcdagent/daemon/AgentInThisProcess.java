@@ -23,9 +23,9 @@ public final class AgentInThisProcess {
         try {
             agent.start();
             return agent;
-        } catch (Exception failure) {
+        } catch (Exception e) {
             agent.close();
-            throw failure;
+            throw e;
         }
     }
 }

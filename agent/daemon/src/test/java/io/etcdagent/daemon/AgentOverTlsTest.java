@@ -95,7 +95,7 @@ class AgentOverTlsTest {
                     try {
                         return Files.readString(Path.of("/proc/" + process.pid() + "/environ"))
                                 .contains(mark);
-                    } catch (IOException gone) {
+                    } catch (IOException e) {
                         return false;
                     }
                 })

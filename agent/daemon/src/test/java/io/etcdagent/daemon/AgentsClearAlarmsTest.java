@@ -134,8 +134,8 @@ final class AgentsClearAlarmsTest {
         for (int number = 0; !full; number++) {
             try {
                 member().commit(next.apply(number), SOON);
-            } catch (EtcdException refused) {
-                assertEquals(EtcdException.Kind.NO_SPACE, refused.kind(), refused.getMessage());
+            } catch (EtcdException e) {
+                assertEquals(EtcdException.Kind.NO_SPACE, e.kind(), e.getMessage());
                 full = true;
             }
         }

@@ -165,7 +165,7 @@ final class AgentsShowMuchDataTest {
                 }
             }
             return Optional.empty();
-        } catch (AgentProblemException busy) {
+        } catch (AgentProblemException e) {
             return Optional.empty();
         }
     }

@@ -72,7 +72,7 @@ final class RepeatedRolloutsTest {
         private static String name(Path task) {
             try {
                 return Files.readString(task.resolve("comm")).strip();
-            } catch (IOException ended) {
+            } catch (IOException e) {
                 return "ended";
             }
         }

@@ -101,7 +101,7 @@ class SupervisedAgentTest {
         held.incrementAndGet();
         try {
             released.await();
-        } catch (InterruptedException ended) {
+        } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
         }
     }

@@ -69,7 +69,7 @@ class SupervisedProcessTest {
             try {
                 return Files.readString(Path.of("/proc/" + process.pid() + "/environ"), StandardCharsets.ISO_8859_1)
                         .contains(path);
-            } catch (IOException gone) {
+            } catch (IOException e) {
                 return false;
             }
         });

@@ -29,7 +29,7 @@ public record KubernetesObject(String apiVersion, String kind, String namespace,
             ProtoMessage type = unknown.message(1);
             KubernetesObject unnamed = new KubernetesObject(type.text(1), type.text(2), "", "");
             return Optional.of(unnamed.named(unknown.bytes(2)));
-        } catch (IOException notAllOfOne) {
+        } catch (IOException e) {
             return Optional.empty();
         }
     }
@@ -39,7 +39,7 @@ public record KubernetesObject(String apiVersion, String kind, String namespace,
         try {
             ProtoMessage metadata = new ProtoMessage(object).message(1);
             return new KubernetesObject(apiVersion, kind, metadata.text(3), metadata.text(1));
-        } catch (IOException unreadable) {
+        } catch (IOException e) {
             // The type of the object is known all the same.
             return this;
         }

@@ -92,7 +92,7 @@ final class EtcdLogFollower {
         }
         try {
             return Optional.of(TIME.parse(matcher.group(1), Instant::from));
-        } catch (DateTimeParseException foreign) {
+        } catch (DateTimeParseException e) {
             return Optional.empty();
         }
     }

@@ -107,7 +107,7 @@ public final class FaultPoints {
         while (!Files.exists(released)) {
             try {
                 Thread.sleep(PAUSE_MILLIS);
-            } catch (InterruptedException stopped) {
+            } catch (InterruptedException e) {
                 Thread.currentThread().interrupt();
                 return;
             }
@@ -123,7 +123,7 @@ public final class FaultPoints {
         try {
             Files.move(armed, reached, StandardCopyOption.ATOMIC_MOVE);
             return true;
-        } catch (NoSuchFileException disarmed) {
+        } catch (NoSuchFileException e) {
             return false;
         } catch (IOException e) {
             throw new UncheckedIOException(e);
@@ -133,7 +133,7 @@ public final class FaultPoints {
     private static String read(Path file) {
         try {
             return Files.readString(file, StandardCharsets.UTF_8);
-        } catch (NoSuchFileException none) {
+        } catch (NoSuchFileException e) {
             return "";
         } catch (IOException e) {
             throw new UncheckedIOException(e);

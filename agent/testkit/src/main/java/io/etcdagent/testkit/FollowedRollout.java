@@ -59,7 +59,7 @@ public final class FollowedRollout {
         for (TestAgent agent : agents.all()) {
             try {
                 return checked(agent.client().rollout());
-            } catch (AgentException downOrWithoutEtcd) {
+            } catch (AgentException e) {
                 // Another one may answer. If none does, the first is asked once more, so that its exception is thrown.
             }
         }

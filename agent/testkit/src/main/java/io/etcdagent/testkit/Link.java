@@ -77,7 +77,7 @@ public final class Link implements AutoCloseable {
                 Socket agent = listener.accept();
                 sockets.add(agent);
                 start(() -> connect(agent));
-            } catch (IOException closed) {
+            } catch (IOException e) {
                 return;
             }
         }
@@ -93,7 +93,7 @@ public final class Link implements AutoCloseable {
             Uninterruptibles.joinUninterruptibly(back);
             close(agent::close);
             close(there::close);
-        } catch (IOException refused) {
+        } catch (IOException e) {
             reset(agent);
             reset(there);
         }
@@ -111,7 +111,7 @@ public final class Link implements AutoCloseable {
                 count = from.getInputStream().read(bytes);
             }
             whenOpen(to::shutdownOutput);
-        } catch (IOException broken) {
+        } catch (IOException e) {
             reset(from);
             reset(to);
         }
@@ -139,7 +139,7 @@ public final class Link implements AutoCloseable {
     private static void close(Work work) {
         try {
             work.run();
-        } catch (IOException closedMeanwhile) {
+        } catch (IOException e) {
             // It is closed, as it should be.
         }
     }

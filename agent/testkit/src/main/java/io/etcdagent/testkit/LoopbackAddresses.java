@@ -46,10 +46,10 @@ public final class LoopbackAddresses implements AutoCloseable {
                     // A member can survive the test run that started it and held the marker.
                     listen(range + 1).close();
                     return new LoopbackAddresses(range, marker);
-                } catch (IOException running) {
+                } catch (IOException e) {
                     marker.close();
                 }
-            } catch (IOException taken) {
+            } catch (IOException e) {
                 // Another range may be free.
             }
         }

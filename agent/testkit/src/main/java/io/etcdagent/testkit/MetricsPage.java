@@ -25,7 +25,7 @@ final class MetricsPage {
     boolean healthy() {
         try {
             return get("/health").contains("\"health\":\"true\"");
-        } catch (IOException silent) {
+        } catch (IOException e) {
             return false;
         }
     }
@@ -40,7 +40,7 @@ final class MetricsPage {
     boolean leads() {
         try {
             return get("/metrics").lines().anyMatch("etcd_server_is_leader 1"::equals);
-        } catch (IOException silent) {
+        } catch (IOException e) {
             return false;
         }
     }

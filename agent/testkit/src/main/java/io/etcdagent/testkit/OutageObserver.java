@@ -134,10 +134,10 @@ public final class OutageObserver implements AutoCloseable {
             try {
                 look();
                 TimeUnit.MILLISECONDS.sleep(PAUSE_MILLIS);
-            } catch (InterruptedException stopped) {
+            } catch (InterruptedException e) {
                 return;
-            } catch (RuntimeException broken) {
-                fail(broken);
+            } catch (RuntimeException e) {
+                fail(e);
                 return;
             }
         }

@@ -69,7 +69,7 @@ record RunningProcess(long pid, long startTicks) {
     private static Optional<Path> pidNamespace(Path process) {
         try {
             return Optional.of(Files.readSymbolicLink(process.resolve("ns/pid")));
-        } catch (IOException gone) {
+        } catch (IOException e) {
             return Optional.empty();
         }
     }
@@ -136,7 +136,7 @@ record RunningProcess(long pid, long startTicks) {
     private static Optional<String> text(Path file) {
         try {
             return Optional.of(Files.readString(file, StandardCharsets.ISO_8859_1));
-        } catch (IOException gone) {
+        } catch (IOException e) {
             return Optional.empty();
         }
     }

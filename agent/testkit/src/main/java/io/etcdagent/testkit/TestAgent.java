@@ -141,8 +141,8 @@ public final class TestAgent {
         process = null;
         try {
             inThisProcess = embedded.get().start(and(settings, more));
-        } catch (Exception failure) {
-            throw new IllegalStateException(name + " does not start", failure);
+        } catch (Exception e) {
+            throw new IllegalStateException(name + " does not start", e);
         }
     }
 
@@ -266,8 +266,8 @@ public final class TestAgent {
         }
         try {
             inThisProcess.close();
-        } catch (Exception failure) {
-            throw new IllegalStateException(name + " does not end", failure);
+        } catch (Exception e) {
+            throw new IllegalStateException(name + " does not end", e);
         }
         inThisProcess = null;
     }

@@ -253,7 +253,7 @@ public final class Workload implements AutoCloseable {
             try {
                 Futures.getDone(done);
                 return true;
-            } catch (ExecutionException failure) {
+            } catch (ExecutionException e) {
                 return false;
             }
         }

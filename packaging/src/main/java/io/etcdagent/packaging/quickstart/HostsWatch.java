@@ -96,8 +96,8 @@ final class HostsWatch {
             System.out.println("writes " + load.acknowledged());
             System.out.println("lost " + lost);
             System.out.println("stall " + load.longestStall().toMillis() + " ms");
-        } catch (AssertionError unread) {
-            System.out.println("unread " + unread.getMessage());
+        } catch (AssertionError e) {
+            System.out.println("unread " + e.getMessage());
         }
     }
 

@@ -61,9 +61,9 @@ final class Connection implements AutoCloseable {
         try {
             connection.channel.connect(address);
             return connection;
-        } catch (IOException failure) {
+        } catch (IOException e) {
             connection.close();
-            throw connection.hasTimedOut() ? new SocketTimeoutException("no connection in time") : failure;
+            throw connection.hasTimedOut() ? new SocketTimeoutException("no connection in time") : e;
         }
     }
 
@@ -73,7 +73,7 @@ final class Connection implements AutoCloseable {
                 nextWakeUp = deadline;
                 TimeUnit.NANOSECONDS.timedWait(this, deadline - System.nanoTime());
             }
-        } catch (InterruptedException nobodyElseKnowsThisThread) {
+        } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
         }
         timedOut = channel.isOpen();

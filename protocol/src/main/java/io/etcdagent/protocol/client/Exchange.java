@@ -80,7 +80,7 @@ final class Exchange implements AutoCloseable {
             new DefaultHttpRequestWriter().write(request, buffer, out);
             buffer.write(json, out);
             buffer.flush(out);
-        } catch (IOException notTaken) {
+        } catch (IOException e) {
             // An agent that refuses a request may close the connection early, but its answer says why. It is read next.
             return;
         }

@@ -70,21 +70,19 @@ public final class TlsTransport extends Transport {
         Connection connection;
         try {
             connection = Connection.open(socketAddress, timeout);
-        } catch (SocketTimeoutException late) {
+        } catch (SocketTimeoutException e) {
             throw unreachable(Reason.TIMED_OUT, null);
-        } catch (ConnectException refused) {
-            throw unreachable(Reason.NOT_LISTENING, refused);
-        } catch (IOException failure) {
-            throw unreachable(Reason.HOST_UNREACHABLE, failure);
+        } catch (ConnectException e) {
+            throw unreachable(Reason.NOT_LISTENING, e);
+        } catch (IOException e) {
+            throw unreachable(Reason.HOST_UNREACHABLE, e);
         }
         try {
             handshake(connection);
             return connection;
-        } catch (IOException failure) {
+        } catch (IOException e) {
             connection.close();
-            throw connection.hasTimedOut()
-                    ? unreachable(Reason.TIMED_OUT, null)
-                    : unreachable(reason(failure), failure);
+            throw connection.hasTimedOut() ? unreachable(Reason.TIMED_OUT, null) : unreachable(reason(e), e);
         }
     }
 

@@ -28,9 +28,9 @@ public final class UnixSocketTransport extends Transport {
     Connection connect(Duration timeout) throws AgentUnreachableException {
         try {
             return Connection.open(UnixDomainSocketAddress.of(path), timeout);
-        } catch (IOException failure) {
-            Reason reason = reason(failure);
-            throw new AgentUnreachableException(reason, name(), reason == Reason.CONNECTION_LOST ? failure : null);
+        } catch (IOException e) {
+            Reason reason = reason(e);
+            throw new AgentUnreachableException(reason, name(), reason == Reason.CONNECTION_LOST ? e : null);
         }
     }
 

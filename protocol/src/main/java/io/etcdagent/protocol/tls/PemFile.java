@@ -115,9 +115,9 @@ public record PemFile(Path path, UnaryOperator<String> accessDeniedMessage) {
         for (int i = 0; ; i++) {
             try {
                 return KeyFactory.getInstance(algorithms[i]).generatePrivate(new PKCS8EncodedKeySpec(pkcs8));
-            } catch (InvalidKeySpecException another) {
+            } catch (InvalidKeySpecException e) {
                 if (i == algorithms.length - 1) {
-                    throw another;
+                    throw e;
                 }
             }
         }

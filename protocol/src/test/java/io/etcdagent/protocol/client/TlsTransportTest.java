@@ -163,7 +163,7 @@ final class TlsTransportTest {
                 asked.getOutputStream().write(1);
                 TimeUnit.MILLISECONDS.sleep(50);
             }
-        } catch (IOException | InterruptedException gone) {
+        } catch (IOException | InterruptedException e) {
             return;
         }
     }

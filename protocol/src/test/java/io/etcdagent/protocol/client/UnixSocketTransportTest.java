@@ -212,7 +212,7 @@ class UnixSocketTransportTest {
             try {
                 channel.connect(UnixDomainSocketAddress.of(socket()));
                 queue.add(channel);
-            } catch (SocketException full) {
+            } catch (SocketException e) {
                 channel.close();
                 return queue;
             }

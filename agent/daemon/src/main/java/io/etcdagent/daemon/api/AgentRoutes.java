@@ -224,8 +224,8 @@ public final class AgentRoutes {
         BackupRequest body = RequestParser.backup(request);
         try {
             return document(202, agent.backupStarter().start(body));
-        } catch (RequestRefused refused) {
-            throw OperationsApi.toApiException(refused);
+        } catch (RequestRefused e) {
+            throw OperationsApi.toApiException(e);
         }
     }
 

@@ -26,16 +26,16 @@ public final class DataApi implements AgentApi.Data {
     public void execute(Query query, Output output) throws ApiException, OutputGone {
         try {
             reader.answer(query, output);
-        } catch (EtcdException failure) {
-            if (query instanceof WatchQuery && failure.oldestRevision().isPresent()) {
-                throw ProblemType.COMPACTED.refusal(failure.getMessage()
+        } catch (EtcdException e) {
+            if (query instanceof WatchQuery && e.oldestRevision().isPresent()) {
+                throw ProblemType.COMPACTED.refusal(e.getMessage()
                         + ". Changes not shown yet are lost. Continue with: etcd-agentctl watch --rev "
-                        + failure.oldestRevision().getAsLong());
+                        + e.oldestRevision().getAsLong());
             }
-            throw toApiException(failure, !query.stale());
-        } catch (TooManyReads tooMany) {
+            throw toApiException(e, !query.stale());
+        } catch (TooManyReads e) {
             throw ProblemType.BUSY.refusal(
-                    tooMany.getMessage() + ". Nothing was read; try again when one of them has finished.");
+                    e.getMessage() + ". Nothing was read; try again when one of them has finished.");
         }
     }
 
@@ -43,8 +43,8 @@ public final class DataApi implements AgentApi.Data {
     public UsersView users() throws ApiException {
         try {
             return reader.users();
-        } catch (EtcdException failure) {
-            throw toApiException(failure, false);
+        } catch (EtcdException e) {
+            throw toApiException(e, false);
         }
     }
 
@@ -52,8 +52,8 @@ public final class DataApi implements AgentApi.Data {
     public RolesView roles() throws ApiException {
         try {
             return reader.roles();
-        } catch (EtcdException failure) {
-            throw toApiException(failure, false);
+        } catch (EtcdException e) {
+            throw toApiException(e, false);
         }
     }
 

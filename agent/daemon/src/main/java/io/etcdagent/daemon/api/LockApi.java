@@ -69,8 +69,8 @@ public final class LockApi implements AgentApi.Locks {
                     queue.holder().map(this::holderView).orElse(null),
                     queue.waiting().stream().map(this::holderView).toList(),
                     record.read().map(LockApi::toView).orElse(null));
-        } catch (CoordinationException failure) {
-            throw quorumUnavailable(failure);
+        } catch (CoordinationException e) {
+            throw quorumUnavailable(e);
         }
     }
 
@@ -114,10 +114,10 @@ public final class LockApi implements AgentApi.Locks {
                     RequestParser.normalizeReason(request.reason()),
                     caller.name(),
                     request.force());
-        } catch (RequestRefused refused) {
-            throw ProblemType.CONFLICT.refusal(refused.words());
-        } catch (CoordinationException failure) {
-            throw quorumUnavailable(failure);
+        } catch (RequestRefused e) {
+            throw ProblemType.CONFLICT.refusal(e.words());
+        } catch (CoordinationException e) {
+            throw quorumUnavailable(e);
         }
         return lock();
     }
@@ -126,8 +126,8 @@ public final class LockApi implements AgentApi.Locks {
     public AgentsView agents() throws ApiException {
         try {
             return new AgentsView(registry.agents());
-        } catch (CoordinationException failure) {
-            throw quorumUnavailable(failure);
+        } catch (CoordinationException e) {
+            throw quorumUnavailable(e);
         }
     }
 
@@ -138,9 +138,9 @@ public final class LockApi implements AgentApi.Locks {
             Optional<MemberList> memberList = members.get();
             return new AlarmsView(
                     alarms.stream().map(alarm -> toView(alarm, memberList)).toList());
-        } catch (EtcdException failure) {
+        } catch (EtcdException e) {
             throw ProblemType.UNAVAILABLE.refusal(
-                    "the alarms cannot be read: " + failure.getMessage() + "; see: etcd-agentctl health");
+                    "the alarms cannot be read: " + e.getMessage() + "; see: etcd-agentctl health");
         }
     }
 

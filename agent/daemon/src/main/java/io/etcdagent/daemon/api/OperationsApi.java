@@ -75,7 +75,7 @@ public final class OperationsApi implements AgentApi.Operations {
             failedGates = CompletableFuture.supplyAsync(() -> operations.closedGates(request), gateExecutor)
                     .completeOnTimeout(List.of(), GATE_CHECK_TIMEOUT.toMillis(), TimeUnit.MILLISECONDS)
                     .join();
-        } catch (RejectedExecutionException busy) {
+        } catch (RejectedExecutionException e) {
             return;
         }
         if (!failedGates.isEmpty()) {

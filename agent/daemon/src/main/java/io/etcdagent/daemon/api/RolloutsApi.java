@@ -35,9 +35,9 @@ public final class RolloutsApi implements AgentApi.Rollouts {
             throws ApiException {
         try {
             return rollouts.declare(request, caller.name(), key);
-        } catch (RequestRefused refused) {
-            refusalListener.accept(refused.closedGates());
-            throw OperationsApi.toApiException(refused);
+        } catch (RequestRefused e) {
+            refusalListener.accept(e.closedGates());
+            throw OperationsApi.toApiException(e);
         }
     }
 
@@ -51,8 +51,8 @@ public final class RolloutsApi implements AgentApi.Rollouts {
                     targetState,
                     caller.name(),
                     RequestParser.normalizeReason(request.reason()));
-        } catch (RequestRefused refused) {
-            throw OperationsApi.toApiException(refused);
+        } catch (RequestRefused e) {
+            throw OperationsApi.toApiException(e);
         }
     }
 
@@ -60,8 +60,8 @@ public final class RolloutsApi implements AgentApi.Rollouts {
     public RolloutsView rollouts() throws ApiException {
         try {
             return new RolloutsView(rollouts.history());
-        } catch (CoordinationException failure) {
-            throw toApiException(failure);
+        } catch (CoordinationException e) {
+            throw toApiException(e);
         }
     }
 
@@ -70,8 +70,8 @@ public final class RolloutsApi implements AgentApi.Rollouts {
         try {
             return rollouts.read()
                     .orElseThrow(() -> ProblemType.NOT_FOUND.refusal("this cluster has never had a rollout"));
-        } catch (CoordinationException failure) {
-            throw toApiException(failure);
+        } catch (CoordinationException e) {
+            throw toApiException(e);
         }
     }
 

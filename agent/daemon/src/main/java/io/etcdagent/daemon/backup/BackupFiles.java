@@ -109,7 +109,7 @@ public class BackupFiles {
             return files.flatMap(file -> read(file).stream())
                     .sorted(Comparator.comparing(Backup::at).reversed())
                     .toList();
-        } catch (NoSuchFileException none) {
+        } catch (NoSuchFileException e) {
             return List.of();
         }
     }
@@ -125,7 +125,7 @@ public class BackupFiles {
                             Files.size(file),
                             name.group(3) != null))
                     : Optional.empty();
-        } catch (DateTimeException | IOException notOurs) {
+        } catch (DateTimeException | IOException e) {
             return Optional.empty();
         }
     }
@@ -154,8 +154,8 @@ public class BackupFiles {
                                     + directory + " free (" + FileSize.format(free)
                                     + " is free now); free some space, set ETCD_AGENT_BACKUP_DIR to another disk, or keep fewer"
                                     + " backups (ETCD_AGENT_BACKUP_KEEP)");
-        } catch (IOException failure) {
-            return Optional.of(unusable(failure.toString()));
+        } catch (IOException e) {
+            return Optional.of(unusable(e.toString()));
         }
     }
 
@@ -199,10 +199,10 @@ public class BackupFiles {
             }
             askForRehearsal(made, member, info.compacted());
             return made;
-        } catch (EtcdException failure) {
-            throw new SnapshotException("no backup was made: " + failure.getMessage(), failure);
-        } catch (IOException failure) {
-            throw new SnapshotException("no backup was made in " + directory + ": " + failure, failure);
+        } catch (EtcdException e) {
+            throw new SnapshotException("no backup was made: " + e.getMessage(), e);
+        } catch (IOException e) {
+            throw new SnapshotException("no backup was made in " + directory + ": " + e, e);
         }
     }
 
@@ -232,22 +232,22 @@ public class BackupFiles {
                 throw new IOException("the member has compacted its history since the backup");
             }
             request.write(made.name() + " " + made.revision() + " " + hash.hash() + "\n");
-        } catch (EtcdException | IOException failure) {
+        } catch (EtcdException | IOException e) {
             log.info(
                     "no restore of {} is rehearsed, and the next attempt is a day later: {}",
                     made.name(),
-                    failure.getMessage());
+                    e.getMessage());
         }
     }
 
     private KeyStore.Info verifyTaken(EtcdConnection member) throws IOException, SnapshotException {
         try {
             return verify(unfinished);
-        } catch (SnapshotException damaged) {
+        } catch (SnapshotException e) {
             throw new SnapshotException(
-                    "the snapshot of " + member.endpoint() + " is damaged and is not kept: " + damaged.getMessage()
+                    "the snapshot of " + member.endpoint() + " is damaged and is not kept: " + e.getMessage()
                             + "; the member's own file may be damaged too: etcd-agentctl db check --help",
-                    damaged);
+                    e);
         }
     }
 
@@ -268,8 +268,8 @@ public class BackupFiles {
                     log.info("deleted the old backup {}", old.file());
                 }
             }
-        } catch (IOException | EtcdException failure) {
-            log.warn("old backups in {} could not be deleted: {}", directory, failure.toString());
+        } catch (IOException | EtcdException e) {
+            log.warn("old backups in {} could not be deleted: {}", directory, e.toString());
         }
     }
 
@@ -300,7 +300,7 @@ public class BackupFiles {
         try {
             return KeyStore.read(backup, KeyStore::members).value().members().stream()
                     .anyMatch(listed -> members.contains(listed.id()));
-        } catch (IOException | CorruptionException unreadable) {
+        } catch (IOException | CorruptionException e) {
             return false;
         }
     }
@@ -313,16 +313,16 @@ public class BackupFiles {
     public void verify(Backup backup) throws SnapshotException {
         try {
             verify(backup.file());
-        } catch (IOException unread) {
-            throw new SnapshotException("the backup " + backup.file() + " cannot be read: " + unread, unread);
-        } catch (SnapshotException damaged) {
+        } catch (IOException e) {
+            throw new SnapshotException("the backup " + backup.file() + " cannot be read: " + e, e);
+        } catch (SnapshotException e) {
             Path aside = backup.file().resolveSibling(backup.name() + DAMAGED);
             try {
                 Files.move(backup.file(), aside, StandardCopyOption.ATOMIC_MOVE);
             } catch (IOException failure) {
                 aside = backup.file();
             }
-            throw new SnapshotException("the backup " + aside + " is damaged: " + damaged.getMessage(), damaged);
+            throw new SnapshotException("the backup " + aside + " is damaged: " + e.getMessage(), e);
         }
     }
 
@@ -339,8 +339,8 @@ public class BackupFiles {
                 throw new SnapshotException("its checksum is missing");
             }
             return KeyStore.read(file, KeyStore::info).value();
-        } catch (CorruptionException damaged) {
-            throw new SnapshotException(damaged.corruption().problem(), damaged);
+        } catch (CorruptionException e) {
+            throw new SnapshotException(e.corruption().problem(), e);
         }
     }
 }

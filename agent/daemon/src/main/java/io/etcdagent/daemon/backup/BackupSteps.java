@@ -98,9 +98,9 @@ public final class BackupSteps {
             name = due.get(0);
             running = Optional.of(steps.begin(name));
             return LOOK_AGAIN;
-        } catch (UnitException failure) {
+        } catch (UnitException e) {
             String words = directory.resolve(name) + " failed, and is tried again every " + RETRY.toMinutes()
-                    + " minutes: " + failure.getMessage();
+                    + " minutes: " + e.getMessage();
             log.warn("{}", words);
             trouble = Optional.of(words);
             // It goes to the end of the list, so that the others do not wait for it forever.
@@ -118,10 +118,10 @@ public final class BackupSteps {
                     .map(file -> String.valueOf(file.getFileName()))
                     .sorted()
                     .toList());
-        } catch (NoSuchFileException none) {
+        } catch (NoSuchFileException e) {
             return new ArrayList<>();
-        } catch (IOException failure) {
-            throw new UnitException("the directory cannot be read: " + failure, failure);
+        } catch (IOException e) {
+            throw new UnitException("the directory cannot be read: " + e, e);
         }
     }
 
@@ -134,7 +134,7 @@ public final class BackupSteps {
             return Files.isRegularFile(file)
                     && Files.getPosixFilePermissions(file).contains(PosixFilePermission.OWNER_EXECUTE)
                     && !LEFT_OVER.matcher(file.toString()).find();
-        } catch (IOException gone) {
+        } catch (IOException e) {
             return false;
         }
     }

@@ -198,8 +198,8 @@ public final class Backups implements AutoCloseable {
             // This thread is not making a backup now, so an unfinished one is left over from a failure.
             files.dropUnfinished();
             backups = files.list();
-        } catch (IOException failure) {
-            log.debug("the backups in {} cannot be listed: {}", files.directory(), failure.toString());
+        } catch (IOException e) {
+            log.debug("the backups in {} cannot be listed: {}", files.directory(), e.toString());
         }
     }
 
@@ -217,10 +217,10 @@ public final class Backups implements AutoCloseable {
         try {
             learn(shared.get(keys.newestBackup(), CALL));
             turn = shared.get(keys.backupTurn(), CALL);
-        } catch (CoordinationException notUnderstood) {
-            trouble = Optional.of(notUnderstood.getMessage());
+        } catch (CoordinationException e) {
+            trouble = Optional.of(e.getMessage());
             return LOOK_AGAIN;
-        } catch (EtcdException withoutQuorum) {
+        } catch (EtcdException e) {
             return LOOK_AGAIN;
         }
         Duration left = interval.minus(age());
@@ -301,7 +301,7 @@ public final class Backups implements AutoCloseable {
         try {
             Duration age = Duration.between(Instant.parse(newest.begunAt()), time.now());
             return age.isNegative() ? Duration.ZERO : age;
-        } catch (DateTimeException notOurs) {
+        } catch (DateTimeException e) {
             return Duration.ZERO;
         }
     }
@@ -326,7 +326,7 @@ public final class Backups implements AutoCloseable {
                     || node.get()
                             .filter(self -> self.member().hex().equals(holder))
                             .isPresent();
-        } catch (CoordinationException notUnderstood) {
+        } catch (CoordinationException e) {
             return heldTooLong.passed();
         }
     }
@@ -338,9 +338,9 @@ public final class Backups implements AutoCloseable {
             if (turn.isPresent()) {
                 backUp();
             }
-        } catch (SnapshotException failure) {
-            log.warn("no backup was made on this node: {}", failure.getMessage());
-            trouble = Optional.of("the last backup failed: " + failure.getMessage());
+        } catch (SnapshotException e) {
+            log.warn("no backup was made on this node: {}", e.getMessage());
+            trouble = Optional.of("the last backup failed: " + e.getMessage());
             retry = time.after(Collections.min(List.of(interval, RETRY)));
         } finally {
             turn.ifPresent(this::release);
@@ -364,8 +364,8 @@ public final class Backups implements AutoCloseable {
                     CALL);
             // Read in any case: the guard may have failed because an earlier attempt of this call succeeded.
             return etcd.get(keys.backupTurn(), CALL).filter(turn -> turn.value().equals(value));
-        } catch (EtcdException failure) {
-            log.debug("the turn for a backup cannot be had: {}", failure.getMessage());
+        } catch (EtcdException e) {
+            log.debug("the turn for a backup cannot be had: {}", e.getMessage());
             return Optional.empty();
         }
     }
@@ -377,8 +377,8 @@ public final class Backups implements AutoCloseable {
                             .ifCreatedAt(turn.key(), turn.createRevision())
                             .delete(turn.key()),
                     CALL);
-        } catch (EtcdException failure) {
-            log.debug("the turn for a backup is given back later: {}", failure.getMessage());
+        } catch (EtcdException e) {
+            log.debug("the turn for a backup is given back later: {}", e.getMessage());
         }
     }
 
@@ -407,8 +407,8 @@ public final class Backups implements AutoCloseable {
             // While writes are missing from the cluster, an old backup may be the only copy of them.
             // The empty name finds the local member.
             made = files.take(members.find(""), self.member(), loss.equals(DataLoss.NONE));
-        } catch (EtcdException failure) {
-            throw new SnapshotException(failure.getMessage(), failure);
+        } catch (EtcdException e) {
+            throw new SnapshotException(e.getMessage(), e);
         }
         Duration took = Duration.ofNanos(time.nanos() - begun);
         log.info("made the backup {}, {}, in {} s", made.file(), FileSize.format(made.bytes()), took.toSeconds());
@@ -444,8 +444,8 @@ public final class Backups implements AutoCloseable {
                             .ifModifiedAt(keys.newestBackup(), known.modRevision())
                             .put(keys.newestBackup(), VersionedJson.write(newest)),
                     CALL);
-        } catch (EtcdException failure) {
-            log.warn("the other agents do not know of the new backup, and may make another: {}", failure.getMessage());
+        } catch (EtcdException e) {
+            log.warn("the other agents do not know of the new backup, and may make another: {}", e.getMessage());
         }
     }
 
@@ -484,8 +484,8 @@ public final class Backups implements AutoCloseable {
         try {
             message = verifies ? verify() : backUpNow();
             state = OperationState.SUCCEEDED;
-        } catch (SnapshotException failure) {
-            message = failure.getMessage();
+        } catch (SnapshotException e) {
+            message = e.getMessage();
         } finally {
             // A client that sees the end of its request asks for the files next.
             lookAtFiles();
@@ -510,15 +510,15 @@ public final class Backups implements AutoCloseable {
         List<Backup> all;
         try {
             all = files.list().stream().filter(backup -> !backup.damaged()).toList();
-        } catch (IOException failure) {
-            throw new SnapshotException(files.directory() + " cannot be read: " + failure, failure);
+        } catch (IOException e) {
+            throw new SnapshotException(files.directory() + " cannot be read: " + e, e);
         }
         for (Backup backup : all) {
             try {
                 files.verify(backup);
-            } catch (SnapshotException bad) {
-                log.error("{}", bad.getMessage());
-                damaged.add(bad.getMessage());
+            } catch (SnapshotException e) {
+                log.error("{}", e.getMessage());
+                damaged.add(e.getMessage());
                 forget(backup);
             }
         }
@@ -540,8 +540,8 @@ public final class Backups implements AutoCloseable {
                             .ifModifiedAt(keys.newestBackup(), known.modRevision())
                             .delete(keys.newestBackup()),
                     CALL);
-        } catch (EtcdException failure) {
-            log.warn("the other agents do not know that {} cannot be used: {}", bad.name(), failure.getMessage());
+        } catch (EtcdException e) {
+            log.warn("the other agents do not know that {} cannot be used: {}", bad.name(), e.getMessage());
         }
     }
 

@@ -107,8 +107,8 @@ public record EtcdMetrics(
                     throw new IOException("the answer has status " + answer.status());
                 }
                 return parse(answer.body(), atNanos);
-            } catch (IOException failure) {
-                failures.add(place + "/metrics: " + failure.getMessage());
+            } catch (IOException e) {
+                failures.add(place + "/metrics: " + e.getMessage());
             }
         }
         throw new IOException(String.join("; ", failures));

@@ -108,8 +108,8 @@ public record HealthChecks(
                 case OPEN_FILES -> openFiles();
                 case PROGRAM_REPLACED -> programReplaced();
             };
-        } catch (Unknown unknown) {
-            return view(check, CheckState.UNKNOWN, "Not known: " + unknown.getMessage() + ".", null, "");
+        } catch (Unknown e) {
+            return view(check, CheckState.UNKNOWN, "Not known: " + e.getMessage() + ".", null, "");
         }
     }
 

@@ -48,12 +48,9 @@ public record NodeMeasurements(
             try {
                 FileStore store = Files.getFileStore(directory);
                 return new DiskSpace(directory, store.getTotalSpace(), store.getUsableSpace(), Optional.empty());
-            } catch (IOException unreadable) {
+            } catch (IOException e) {
                 return new DiskSpace(
-                        directory,
-                        0,
-                        0,
-                        Optional.of("the file system of " + directory + " cannot be checked: " + unreadable));
+                        directory, 0, 0, Optional.of("the file system of " + directory + " cannot be checked: " + e));
             }
         }
 

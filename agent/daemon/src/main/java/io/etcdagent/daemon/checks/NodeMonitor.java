@@ -167,8 +167,8 @@ public final class NodeMonitor implements AutoCloseable {
             metrics.removeIf(old -> !now.continues(old) || now.atNanos() - old.atNanos() > REMEMBERED.toNanos());
             metrics.add(now);
             quota = now.quota();
-        } catch (IOException unreadable) {
-            failure = Optional.of("etcd's metrics cannot be read: " + unreadable.getMessage());
+        } catch (IOException e) {
+            failure = Optional.of("etcd's metrics cannot be read: " + e.getMessage());
         }
         latest = Optional.of(new NodeMeasurements(
                 failure.isPresent() ? List.of() : List.copyOf(metrics),

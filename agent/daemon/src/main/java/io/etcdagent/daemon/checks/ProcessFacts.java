@@ -34,7 +34,7 @@ public record ProcessFacts(String program, long openFiles, long mostOpenFiles) {
             String soft = limit.substring(0, limit.indexOf(' '));
             long most = soft.equals("unlimited") ? Long.MAX_VALUE : Long.parseLong(soft);
             return Optional.of(new ProcessFacts(program, files.count(), most));
-        } catch (IOException endedOrForbidden) {
+        } catch (IOException e) {
             return Optional.empty();
         }
     }

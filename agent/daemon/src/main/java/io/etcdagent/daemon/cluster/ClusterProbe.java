@@ -240,7 +240,7 @@ public final class ClusterProbe {
                     return Optional.empty();
                 }
                 now.add(seen.with(status));
-            } catch (ExecutionException | CancellationException silent) {
+            } catch (ExecutionException | CancellationException e) {
                 // The caller probes again at once, and that probe reports the reason.
                 return Optional.empty();
             }
@@ -438,12 +438,12 @@ public final class ClusterProbe {
     private static Answer answer(Question question, Future<Answer> given) throws InterruptedException {
         try {
             return given.get();
-        } catch (CancellationException late) {
+        } catch (CancellationException e) {
             return question.silence(Optional.of("timed out"));
-        } catch (ExecutionException defect) {
+        } catch (ExecutionException e) {
             // A failed call is part of the answer, so this is a defect. The answers of the other members still count.
-            log.error("Asking {} failed", question.endpoints(), defect.getCause());
-            return question.silence(Optional.of("internal error: " + defect.getCause()));
+            log.error("Asking {} failed", question.endpoints(), e.getCause());
+            return question.silence(Optional.of("internal error: " + e.getCause()));
         }
     }
 

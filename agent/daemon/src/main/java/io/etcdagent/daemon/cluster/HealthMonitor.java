@@ -189,10 +189,10 @@ public final class HealthMonitor implements AutoCloseable {
     public HealthObservation freshOrBlind() {
         try {
             return fresh(PATIENCE);
-        } catch (HealthCheckException failure) {
-            log.warn("{}", failure.getMessage());
-            return blind(String.valueOf(failure.getMessage()));
-        } catch (InterruptedException stopped) {
+        } catch (HealthCheckException e) {
+            log.warn("{}", e.getMessage());
+            return blind(String.valueOf(e.getMessage()));
+        } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
             return blind("this agent is shutting down");
         }
@@ -278,9 +278,9 @@ public final class HealthMonitor implements AutoCloseable {
                 latest = check;
                 newestSuccess = begun;
             });
-        } catch (RuntimeException defect) {
+        } catch (RuntimeException e) {
             changeAndWake(() -> newestFailure = begun);
-            throw defect;
+            throw e;
         }
         return interval;
     }

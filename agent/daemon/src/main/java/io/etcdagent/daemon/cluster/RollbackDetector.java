@@ -252,7 +252,7 @@ public final class RollbackDetector implements AutoCloseable {
                                 Long.parseUnsignedLong(found.group(3)),
                                 Long.parseUnsignedLong(found.group(2))))
                         : Optional.empty();
-            } catch (NumberFormatException tooLarge) {
+            } catch (NumberFormatException e) {
                 return Optional.empty();
             }
         }
@@ -595,8 +595,8 @@ public final class RollbackDetector implements AutoCloseable {
                 .isPresent();
         try {
             return new Start(present, RaftStart.in(unit.runLog(present, LINES)), allSaid);
-        } catch (UnitException failure) {
-            log.debug("what {} logged at its start is not known: {}", unit.name(), failure.getMessage());
+        } catch (UnitException e) {
+            log.debug("what {} logged at its start is not known: {}", unit.name(), e.getMessage());
             return before;
         }
     }
@@ -680,8 +680,8 @@ public final class RollbackDetector implements AutoCloseable {
                             && status.clusterId().hex().equals(clusterId))
                     .map(status ->
                             new Loss(asked.id().hex(), asked.name(), cluster, Mark.of(status, time.now()), host));
-        } catch (EtcdException failure) {
-            log.debug("{} is checked again later: {}", asked.label(), failure.getMessage());
+        } catch (EtcdException e) {
+            log.debug("{} is checked again later: {}", asked.label(), e.getMessage());
             return Optional.empty();
         }
     }
@@ -718,16 +718,16 @@ public final class RollbackDetector implements AutoCloseable {
                         learnFrom(id, record);
                         written = ofOwn ? Optional.of(record) : written;
                     }
-                } catch (CoordinationException | IllegalArgumentException notUnderstood) {
-                    trouble = entry.key() + " is ignored: " + notUnderstood.getMessage();
+                } catch (CoordinationException | IllegalArgumentException e) {
+                    trouble = entry.key() + " is ignored: " + e.getMessage();
                     mayWrite &= !ofOwn;
                 }
             }
             if (mayWrite) {
                 publish(written.orElse(Remembered.NOTHING), standing, etcd);
             }
-        } catch (EtcdException failure) {
-            trouble = "high-water marks cannot be exchanged under " + keys + ": " + failure.getMessage();
+        } catch (EtcdException e) {
+            trouble = "high-water marks cannot be exchanged under " + keys + ": " + e.getMessage();
         }
         marks = withOwn(told);
         return trouble;

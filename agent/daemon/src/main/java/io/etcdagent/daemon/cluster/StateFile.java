@@ -51,9 +51,9 @@ final class StateFile<T extends Record> {
             return text.isEmpty()
                     ? Optional.empty()
                     : Optional.of(understand.apply(VersionedJson.read(text.get(), type, "it")));
-        } catch (IOException | CoordinationException | RuntimeException notOurs) {
+        } catch (IOException | CoordinationException | RuntimeException e) {
             // For text that is not ours, URIs, numbers and dates each throw a different exception.
-            log.warn("{} is not {} that this agent can read: {}", path(), what, notOurs.toString());
+            log.warn("{} is not {} that this agent can read: {}", path(), what, e.toString());
             leave("unreadable");
             return Optional.empty();
         }

@@ -205,7 +205,7 @@ final class ConfigParser {
         String value = value(setting);
         try {
             return parser.apply(value);
-        } catch (IllegalArgumentException malformed) {
+        } catch (IllegalArgumentException e) {
             errors.add(setting.variable() + " is not " + expected + ": " + value);
             return fallback;
         }
@@ -256,8 +256,8 @@ final class ConfigParser {
         try {
             // Never resolves a name: the text is an IPv4 or an IPv6 address.
             return new InetSocketAddress(InetAddress.getByName(address), port);
-        } catch (UnknownHostException malformed) {
-            throw new IllegalArgumentException(text, malformed);
+        } catch (UnknownHostException e) {
+            throw new IllegalArgumentException(text, e);
         }
     }
 

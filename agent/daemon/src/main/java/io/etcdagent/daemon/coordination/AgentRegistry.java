@@ -74,8 +74,8 @@ public final class AgentRegistry implements AutoCloseable {
         for (KeyValue key : found) {
             try {
                 agents.add(VersionedJson.read(key.value(), AgentView.class, key.key()));
-            } catch (CoordinationException foreign) {
-                log.debug("{}", foreign.getMessage());
+            } catch (CoordinationException e) {
+                log.debug("{}", e.getMessage());
             }
         }
         return agents;
@@ -125,9 +125,9 @@ public final class AgentRegistry implements AutoCloseable {
             registered = Optional.of(entry.memberId());
             renew = time.after(RENEW);
             lastFailure = "";
-        } catch (EtcdException failure) {
-            if (!failure.getMessage().equals(lastFailure)) {
-                lastFailure = failure.getMessage();
+        } catch (EtcdException e) {
+            if (!e.getMessage().equals(lastFailure)) {
+                lastFailure = e.getMessage();
                 log.info("not registered in etcd at the moment: {}", lastFailure);
             }
         }
@@ -137,11 +137,11 @@ public final class AgentRegistry implements AutoCloseable {
         try {
             etcd.ask(callTime, (member, deadline) -> member.keepAlive(held, deadline));
             return true;
-        } catch (EtcdException failure) {
-            if (failure.kind() == EtcdException.Kind.NOT_FOUND) {
+        } catch (EtcdException e) {
+            if (e.kind() == EtcdException.Kind.NOT_FOUND) {
                 return false;
             }
-            throw failure;
+            throw e;
         }
     }
 
@@ -164,7 +164,7 @@ public final class AgentRegistry implements AutoCloseable {
                 member.revokeLease(held, deadline);
                 return held;
             });
-        } catch (EtcdException failure) {
+        } catch (EtcdException e) {
             log.info("this agent's entry expires with its lease, within {} s", TIME_TO_LIVE.toSeconds());
         }
     }

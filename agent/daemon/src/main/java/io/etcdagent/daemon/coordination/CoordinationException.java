@@ -35,8 +35,8 @@ public sealed class CoordinationException extends Exception {
     public static <T> T ask(String failed, Question<T> question) throws CoordinationException {
         try {
             return question.ask();
-        } catch (EtcdException failure) {
-            throw new CoordinationException(failed + ": " + failure.getMessage(), failure);
+        } catch (EtcdException e) {
+            throw new CoordinationException(failed + ": " + e.getMessage(), e);
         }
     }
 

@@ -163,7 +163,7 @@ public final class RestartLock {
     public Optional<Disruption> claimant(KeyValue key) {
         try {
             return Optional.of(VersionedJson.read(key.value(), Disruption.class, key.key()));
-        } catch (CoordinationException foreign) {
+        } catch (CoordinationException e) {
             return Optional.empty();
         }
     }
@@ -179,10 +179,10 @@ public final class RestartLock {
                 () -> etcd.ask(callTime, (member, deadline) -> member.grantLease(timeToLive, deadline)));
         try {
             return new Claim(place(claimant, lease), asked);
-        } catch (CoordinationException failure) {
+        } catch (CoordinationException e) {
             // The place may exist nevertheless, and would hold up all others until its lease expires.
             leave(lease);
-            throw failure;
+            throw e;
         }
     }
 
@@ -208,12 +208,12 @@ public final class RestartLock {
                 member.revokeLease(lease, deadline);
                 return lease;
             });
-        } catch (EtcdException failure) {
+        } catch (EtcdException e) {
             log.warn(
                     "lease {} could not be revoked; it expires within {} s: {}",
                     lease.hex(),
                     timeToLive.toSeconds(),
-                    failure.getMessage());
+                    e.getMessage());
         }
     }
 
@@ -269,7 +269,7 @@ public final class RestartLock {
                 while (!closing.await(pause) && !gone) {
                     pause = prolonged() ? timeToLive.dividedBy(3) : KEEP_ALIVE_RETRY;
                 }
-            } catch (InterruptedException stopped) {
+            } catch (InterruptedException e) {
                 Thread.currentThread().interrupt();
             }
         }
@@ -281,8 +281,8 @@ public final class RestartLock {
                         etcd.ask(KEEP_ALIVE_TIME, (member, deadline) -> member.keepAlive(place.lease(), deadline));
                 trustedUntil = Math.max(trustedUntil, sent + trust(given));
                 return true;
-            } catch (EtcdException failure) {
-                gone = failure.kind() == EtcdException.Kind.NOT_FOUND;
+            } catch (EtcdException e) {
+                gone = e.kind() == EtcdException.Kind.NOT_FOUND;
                 if (!closed) {
                     log.warn(
                             "the restart lock's lease {} {}",
@@ -290,7 +290,7 @@ public final class RestartLock {
                             gone
                                     ? "is gone: it expired or was revoked"
                                     : "could not be kept alive; the lock is valid for another "
-                                            + trustedFor().toMillis() + " ms: " + failure.getMessage());
+                                            + trustedFor().toMillis() + " ms: " + e.getMessage());
                 }
                 return false;
             }
@@ -337,9 +337,9 @@ public final class RestartLock {
         private Optional<Queue> readQueue() throws CoordinationException {
             try {
                 return Optional.of(queue());
-            } catch (CoordinationException unread) {
+            } catch (CoordinationException e) {
                 if (lost()) {
-                    throw unread;
+                    throw e;
                 }
                 return Optional.empty();
             }

@@ -221,10 +221,10 @@ public final class SharedState extends EtcdFailover implements AutoCloseable {
         try {
             Content content = record.read().<Content>map(Content.Present::new).orElseGet(Content.NoRecord::new);
             return new Look(content, asked, Optional.empty());
-        } catch (CoordinationException.NotUnderstood newer) {
-            return new Look(new Content.NotUnderstood(newer.getMessage()), asked, Optional.empty());
-        } catch (CoordinationException unread) {
-            return new Look(before.content(), before.atNanos(), Optional.of(unread.getMessage()));
+        } catch (CoordinationException.NotUnderstood e) {
+            return new Look(new Content.NotUnderstood(e.getMessage()), asked, Optional.empty());
+        } catch (CoordinationException e) {
+            return new Look(before.content(), before.atNanos(), Optional.of(e.getMessage()));
         }
     }
 

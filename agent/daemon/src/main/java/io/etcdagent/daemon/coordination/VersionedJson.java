@@ -45,9 +45,9 @@ public final class VersionedJson {
                         null);
             }
             return Messages.read(bytes, type);
-        } catch (MalformedMessageException malformed) {
+        } catch (MalformedMessageException e) {
             throw new CoordinationException.NotUnderstood(
-                    where + " does not contain what etcd-agent writes there: " + malformed.getMessage(), malformed);
+                    where + " does not contain what etcd-agent writes there: " + e.getMessage(), e);
         }
     }
 

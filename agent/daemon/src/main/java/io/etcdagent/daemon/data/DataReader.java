@@ -290,8 +290,8 @@ public final class DataReader {
         limited(reads, () -> {
             try {
                 finder.find(member).snapshot(new SnapshotToOutput(output), SNAPSHOT_WITHIN, SNAPSHOT_PROGRESS);
-            } catch (OutputGone gone) {
-                throw gone;
+            } catch (OutputGone e) {
+                throw e;
             } catch (IOException e) {
                 throw new UncheckedIOException("the output throws nothing else", e);
             }
@@ -358,12 +358,10 @@ public final class DataReader {
                         (member, deadline) -> KeyScanner.begin(member, range, sizes, output, deadline));
                 lines.begin(keys.head());
                 lines.end(answer.write(keys, lines));
-            } catch (EtcdException failure) {
+            } catch (EtcdException e) {
                 // The next line will say why the answer ends here.
                 lines.flush();
-                throw failure.kind() == EtcdException.Kind.COMPACTED
-                        ? withOldestRevision(failure, range.from())
-                        : failure;
+                throw e.kind() == EtcdException.Kind.COMPACTED ? withOldestRevision(e, range.from()) : e;
             }
         });
     }
@@ -376,8 +374,8 @@ public final class DataReader {
         try (Changes changes = members.ask(CALL_WITHIN, (member, deadline) -> member.changes(prefix, 1, deadline))) {
             changes.next(Deadline.after(CALL_WITHIN, System::nanoTime));
             return compacted;
-        } catch (EtcdException cancelled) {
-            return compacted.withOldestRevision(cancelled.oldestRevision().orElse(0));
+        } catch (EtcdException e) {
+            return compacted.withOldestRevision(e.oldestRevision().orElse(0));
         }
     }
 

@@ -89,15 +89,13 @@ public final class SnapshotFile {
             } finally {
                 Files.deleteIfExists(part);
             }
-        } catch (EtcdException failure) {
-            throw new SnapshotException("no snapshot was taken: " + failure.getMessage(), failure);
-        } catch (SnapshotException invalid) {
+        } catch (EtcdException e) {
+            throw new SnapshotException("no snapshot was taken: " + e.getMessage(), e);
+        } catch (SnapshotException e) {
             throw new SnapshotException(
-                    "the snapshot of " + member.endpoint() + " is not valid and was deleted: " + invalid.getMessage(),
-                    invalid);
-        } catch (IOException failure) {
-            throw new SnapshotException(
-                    "no snapshot was taken: writing " + part + " failed: " + failure.getMessage(), failure);
+                    "the snapshot of " + member.endpoint() + " is not valid and was deleted: " + e.getMessage(), e);
+        } catch (IOException e) {
+            throw new SnapshotException("no snapshot was taken: writing " + part + " failed: " + e.getMessage(), e);
         }
     }
 
@@ -130,8 +128,8 @@ public final class SnapshotFile {
                         + backend.metas().size()
                         + " of its 2 meta pages are valid");
             }
-        } catch (CorruptionException noBackend) {
-            throw new SnapshotException(noBackend.corruption().problem(), noBackend);
+        } catch (CorruptionException e) {
+            throw new SnapshotException(e.corruption().problem(), e);
         }
     }
 

@@ -64,7 +64,7 @@ public final class DiskReader {
         if (etcdDown) {
             try {
                 wal = Optional.of(wal(MemberFiles.of(directory, member.walDirectory())));
-            } catch (NoSuchFileException none) {
+            } catch (NoSuchFileException e) {
                 // The names of the files, which are read below, show what is missing.
             } catch (AccessDeniedException e) {
                 trouble = Optional.of("this agent may not read " + e.getFile() + " (see: ls -ln " + e.getFile() + ")");

@@ -279,7 +279,7 @@ public final class EtcdDiscovery {
                             .filter(word -> !word.isEmpty())
                             .toList())
                     .filter(words -> !words.isEmpty());
-        } catch (IOException unseen) {
+        } catch (IOException e) {
             return Optional.empty();
         }
     }

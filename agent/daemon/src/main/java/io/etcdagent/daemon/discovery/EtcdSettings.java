@@ -182,7 +182,7 @@ public final class EtcdSettings {
             URI url = new URI(text.replaceFirst("/+$", ""));
             boolean web = "http".equals(url.getScheme()) || "https".equals(url.getScheme());
             return web && UrlHost.port(url) >= 0 ? Optional.of(url) : Optional.empty();
-        } catch (URISyntaxException malformed) {
+        } catch (URISyntaxException e) {
             return Optional.empty();
         }
     }

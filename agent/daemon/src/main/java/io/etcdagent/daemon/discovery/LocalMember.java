@@ -188,7 +188,7 @@ public record LocalMember(
                     .map(found -> Long.decode(found.value().strip()))
                     .orElse(0L);
             return set < 0 ? OptionalLong.empty() : OptionalLong.of(set == 0 ? DEFAULT_QUOTA : set);
-        } catch (NumberFormatException notUnderstood) {
+        } catch (NumberFormatException e) {
             return OptionalLong.empty();
         }
     }

@@ -85,7 +85,7 @@ public record CertificateFacts(
                 }
             }
             return false;
-        } catch (TlsFilesException unreadable) {
+        } catch (TlsFilesException e) {
             return true;
         }
     }
@@ -94,7 +94,7 @@ public record CertificateFacts(
         try {
             certificate.verify(authority.getPublicKey());
             return true;
-        } catch (GeneralSecurityException notSigned) {
+        } catch (GeneralSecurityException e) {
             return false;
         }
     }

@@ -19,8 +19,8 @@ public record CertificateFile(Path file, List<CertificateFacts> certificates, Op
     public static CertificateFile read(Path file) {
         try {
             return new CertificateFile(file, CertificateFacts.read(file), Optional.empty());
-        } catch (TlsFilesException unreadable) {
-            return new CertificateFile(file, List.of(), Optional.of(String.valueOf(unreadable.getMessage())));
+        } catch (TlsFilesException e) {
+            return new CertificateFile(file, List.of(), Optional.of(String.valueOf(e.getMessage())));
         }
     }
 

@@ -39,10 +39,10 @@ final class EtcdChannel {
         try {
             // Made without holding the lock, because it may have to resolve a host name.
             return usable.isPresent() ? usable.get() : use(factory.get());
-        } catch (IllegalArgumentException impossible) {
+        } catch (IllegalArgumentException e) {
             throw Status.UNAVAILABLE
-                    .withDescription(impossible.getMessage())
-                    .withCause(impossible)
+                    .withDescription(e.getMessage())
+                    .withCause(e)
                     .asRuntimeException();
         }
     }

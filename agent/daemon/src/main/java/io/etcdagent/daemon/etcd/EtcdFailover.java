@@ -93,11 +93,11 @@ public class EtcdFailover {
             try {
                 check.allow(member, deadline.atMost(perMember));
                 return call.at(member, deadline.atMost(perMember));
-            } catch (EtcdException failure) {
-                if (isAnswerOfTheCluster(failure)) {
-                    throw failure;
+            } catch (EtcdException e) {
+                if (isAnswerOfTheCluster(e)) {
+                    throw e;
                 }
-                last = Optional.of(failure);
+                last = Optional.of(e);
             }
         }
         throw last.orElseGet(

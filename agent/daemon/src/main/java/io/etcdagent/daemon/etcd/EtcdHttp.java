@@ -99,12 +99,10 @@ public final class EtcdHttp {
             String request = "GET " + path + " HTTP/1.0\r\nHost: " + endpoint.getRawAuthority() + "\r\n\r\n";
             send(socket, request);
             return socket.getInputStream().readNBytes(maxBytes);
-        } catch (UnknownHostException unknown) {
-            throw new IOException("no address is known for host " + UrlHost.of(endpoint), unknown);
-        } catch (IOException failure) {
-            throw deadline.passed()
-                    ? new IOException("no answer within " + timeout.toMillis() + " ms", failure)
-                    : failure;
+        } catch (UnknownHostException e) {
+            throw new IOException("no address is known for host " + UrlHost.of(endpoint), e);
+        } catch (IOException e) {
+            throw deadline.passed() ? new IOException("no answer within " + timeout.toMillis() + " ms", e) : e;
         }
     }
 
@@ -127,8 +125,8 @@ public final class EtcdHttp {
                 .execute(() -> {
                     try {
                         socket.close();
-                    } catch (IOException broken) {
-                        log.debug("a connection to etcd could not be closed: {}", broken.getMessage());
+                    } catch (IOException e) {
+                        log.debug("a connection to etcd could not be closed: {}", e.getMessage());
                     }
                 });
     }
@@ -173,8 +171,8 @@ public final class EtcdHttp {
         SslContext context;
         try {
             context = tls.get().context();
-        } catch (IllegalArgumentException unusable) {
-            throw new IOException(unusable.getMessage(), unusable);
+        } catch (IllegalArgumentException e) {
+            throw new IOException(e.getMessage(), e);
         }
         SSLSocket socket = (SSLSocket)
                 ((JdkSslContext) context).context().getSocketFactory().createSocket(plain, host, port, true);

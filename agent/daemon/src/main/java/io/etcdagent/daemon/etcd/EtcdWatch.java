@@ -108,8 +108,8 @@ final class EtcdWatch {
             Listening listening = watch.new Listening(listener);
             ClientCalls.asyncBidiStreamingCall(listening.call, listening).onNext(watch.request);
             return listening;
-        } catch (EtcdException notBegun) {
-            listener.ended(notBegun);
+        } catch (EtcdException e) {
+            listener.ended(e);
             return () -> {};
         }
     }
@@ -127,9 +127,9 @@ final class EtcdWatch {
                 return call.read(end.remaining().toNanos(), TimeUnit.NANOSECONDS);
             });
             return watch.new Reading(call, first.head().getHeader());
-        } catch (EtcdException notBegun) {
-            call.cancel("the watch has not begun", notBegun);
-            throw notBegun;
+        } catch (EtcdException e) {
+            call.cancel("the watch has not begun", e);
+            throw e;
         }
     }
 

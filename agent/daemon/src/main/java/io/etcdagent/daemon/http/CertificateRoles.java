@@ -83,7 +83,7 @@ public record CertificateRoles(List<Name> observe, List<Name> inspect, List<Name
         private boolean isIn(X509Certificate certificate) {
             try {
                 return CertificateNames.of(certificate, kind).stream().anyMatch(this::means);
-            } catch (CertificateParsingException malformed) {
+            } catch (CertificateParsingException e) {
                 return false;
             }
         }

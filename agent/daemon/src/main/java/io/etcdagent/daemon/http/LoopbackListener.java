@@ -101,7 +101,7 @@ public final class LoopbackListener implements AutoCloseable {
             byte[] address = NetUtil.createByteArrayFromIpAddressString(host);
             return host.equalsIgnoreCase("localhost")
                     || (address != null && InetAddress.getByAddress(address).isLoopbackAddress());
-        } catch (URISyntaxException | UnknownHostException malformed) {
+        } catch (URISyntaxException | UnknownHostException e) {
             return false;
         }
     }

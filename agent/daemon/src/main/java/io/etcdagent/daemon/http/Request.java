@@ -146,7 +146,7 @@ public final class Request {
             if (number >= 0 && number <= most) {
                 return number;
             }
-        } catch (NumberFormatException malformed) {
+        } catch (NumberFormatException e) {
             // Refused like a number that is out of range.
         }
         throw bad("The parameter " + name + " must be a whole number from 0 to " + most + ", not " + quoted(value));

@@ -193,7 +193,7 @@ final class RequestHandler extends ChannelInboundHandlerAdapter {
                     handOn(() -> send(request, response));
                 }
             });
-        } catch (RejectedExecutionException full) {
+        } catch (RejectedExecutionException e) {
             send(router.busy(request));
         }
     }
@@ -205,7 +205,7 @@ final class RequestHandler extends ChannelInboundHandlerAdapter {
     void handOn(Runnable task) {
         try {
             channel.eventLoop().execute(task);
-        } catch (RejectedExecutionException ended) {
+        } catch (RejectedExecutionException e) {
             log.debug("{} is sent nothing more, because the agent is shutting down", caller.name());
         }
     }
@@ -228,9 +228,9 @@ final class RequestHandler extends ChannelInboundHandlerAdapter {
             ResponseStream opened = new ResponseStream(this, channel, router, request, response);
             stream = opened;
             server.service().writers().execute(opened);
-        } catch (ApiException busy) {
-            send(router.document(busy.problem()));
-        } catch (RejectedExecutionException full) {
+        } catch (ApiException e) {
+            send(router.document(e.problem()));
+        } catch (RejectedExecutionException e) {
             send(router.busy(request));
         }
     }

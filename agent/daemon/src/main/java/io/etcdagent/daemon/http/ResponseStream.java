@@ -91,14 +91,14 @@ final class ResponseStream implements Runnable, Output, Response.Subscriber<Reco
                 body.writer().write(this);
                 complete();
             }
-        } catch (OutputGone gone) {
-            giveUp(gone.getMessage());
-        } catch (ApiException | RuntimeException failure) {
+        } catch (OutputGone e) {
+            giveUp(e.getMessage());
+        } catch (ApiException | RuntimeException e) {
             if (over) {
                 // The client has left, and the writer has failed only because of that.
                 giveUp(GONE);
             } else {
-                Problem problem = router.problem(request, failure);
+                Problem problem = router.problem(request, e);
                 connection.handOn(() -> fail(problem));
             }
         }

@@ -96,8 +96,8 @@ public final class Router {
         Response response;
         try {
             response = find(request);
-        } catch (ApiException | RuntimeException failure) {
-            response = document(problem(request, failure));
+        } catch (ApiException | RuntimeException e) {
+            response = document(problem(request, e));
         }
         return response instanceof Response.Document document ? audited(request, document) : response;
     }

@@ -373,8 +373,8 @@ public final class TlsListener implements AutoCloseable {
             Optional<String> fault;
             try {
                 fault = fault();
-            } catch (RuntimeException unknown) {
-                log.error("the certificate of {} could not be checked", caller.name(), unknown);
+            } catch (RuntimeException e) {
+                log.error("the certificate of {} could not be checked", caller.name(), e);
                 fault = Optional.of("checking it failed with an internal error");
             }
             if (fault.isPresent()) {

@@ -171,7 +171,7 @@ public final class UnixListener implements AutoCloseable {
             // Non-blocking, because a listener whose queue is full would keep us waiting.
             channel.configureBlocking(false);
             channel.connect(UnixDomainSocketAddress.of(path));
-        } catch (ConnectException dead) {
+        } catch (ConnectException e) {
             return;
         } catch (IOException e) {
             throw new IOException("It is not known whether an agent listens on " + path + ": " + e.getMessage(), e);
@@ -186,14 +186,14 @@ public final class UnixListener implements AutoCloseable {
             GroupPrincipal group =
                     path.getFileSystem().getUserPrincipalLookupService().lookupPrincipalByGroupName(GROUP);
             Files.getFileAttributeView(bound, PosixFileAttributeView.class).setGroup(group);
-        } catch (UserPrincipalNotFoundException noPackage) {
+        } catch (UserPrincipalNotFoundException e) {
             log.debug("there is no group {}", GROUP);
-        } catch (IOException refused) {
+        } catch (IOException e) {
             log.warn(
                     "the control socket could not be given to the group {}, so only root and this agent's own user and"
                             + " group can connect: {}",
                     GROUP,
-                    refused.getMessage());
+                    e.getMessage());
         }
         Files.setPosixFilePermissions(bound, PosixFilePermissions.fromString("rw-rw----"));
         identity = identityOf(bound);

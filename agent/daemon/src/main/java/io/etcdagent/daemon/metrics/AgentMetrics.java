@@ -247,7 +247,7 @@ public final class AgentMetrics {
             try {
                 long since = Instant.parse(record.since()).getEpochSecond();
                 page.put("etcd_agent_disruption_start_timestamp_seconds", since, name, id, kind);
-            } catch (DateTimeException notOurs) {
+            } catch (DateTimeException e) {
                 // Another version of the agent wrote the record. The metric above still reports that there is one.
                 return;
             }
@@ -301,7 +301,7 @@ public final class AgentMetrics {
                     default -> {}
                 }
             }
-        } catch (IOException unreadable) {
+        } catch (IOException e) {
             // There is no /proc, or it is mounted with hidepid. The page has more than these metrics.
             return;
         }

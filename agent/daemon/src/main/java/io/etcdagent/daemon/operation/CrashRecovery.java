@@ -102,8 +102,8 @@ final class CrashRecovery {
         Optional<JournalEntry> last;
         try {
             last = deps.journal().read().map(this::onceRebooted);
-        } catch (JournalException unreadable) {
-            return withoutJournal(node, unreadable);
+        } catch (JournalException e) {
+            return withoutJournal(node, e);
         }
         if (last.filter(JournalEntry::abandonedRecovery).isPresent()) {
             return cleanUpRecovery(last.get());
@@ -132,13 +132,13 @@ final class CrashRecovery {
         Optional<DisruptionRecord.Standing> record;
         try {
             record = ownRecord(node.get());
-        } catch (CoordinationException unknown) {
-            return withoutRecord(node.get(), running, unknown);
+        } catch (CoordinationException e) {
+            return withoutRecord(node.get(), running, e);
         }
         try {
             return finish(new Left(node.get(), running, record), last);
-        } catch (JournalException failure) {
-            return new PendingWork.Unfinished(failure.getMessage());
+        } catch (JournalException e) {
+            return new PendingWork.Unfinished(e.getMessage());
         }
     }
 
@@ -280,8 +280,8 @@ final class CrashRecovery {
         try {
             RecoverOperation.cleanUp(recovery, deps);
             return new PendingWork.Unfinished(words + "cleaned up");
-        } catch (CoordinationException | JournalException failure) {
-            String why = words + "not cleaned up yet: " + failure.getMessage();
+        } catch (CoordinationException | JournalException e) {
+            String why = words + "not cleaned up yet: " + e.getMessage();
             // If an earlier stop keeps the member down, the quorum may need it, so a start must be accepted.
             return recovery.keepsDown()
                     ? new PendingWork.StoppedOnPurpose(why + WAY_BACK)
@@ -317,9 +317,9 @@ final class CrashRecovery {
         try {
             deps.localMember().linearizableRead(READ_TIMEOUT);
             return Optional.empty();
-        } catch (EtcdException failure) {
+        } catch (EtcdException e) {
             return Optional.of(new PendingWork.NotBack("rebuild " + rebuild.operation()
-                    + " waits until etcd serves the new data: " + failure.getMessage()
+                    + " waits until etcd serves the new data: " + e.getMessage()
                     + "; see why it does not: etcd-agentctl diagnose; to use other data: etcd-agentctl rebuild"
                     + " --backup FILE"));
         }
@@ -367,7 +367,7 @@ final class CrashRecovery {
                                     + deps.stepTimeout().toSeconds() + " s"));
             step.get().end(RestartOperation.STEP_END_TIMEOUT);
             return false;
-        } catch (UnitException unknown) {
+        } catch (UnitException e) {
             // A single failed look proves nothing.
             stepUnseenUntil = stepUnseenUntil.or(() -> Optional.of(deps.time().after(STEP_UNSEEN_FOR)));
             boolean wait = !stepUnseenUntil.get().passed();
@@ -375,7 +375,7 @@ final class CrashRecovery {
                     "{} whether the step {} has ended: {}",
                     wait ? "checking again" : "continuing without knowing",
                     name,
-                    unknown.getMessage());
+                    e.getMessage());
             return wait;
         }
     }
@@ -421,8 +421,8 @@ final class CrashRecovery {
     private void completeRecord(DisruptionRecord.Standing record) {
         try {
             deps.record().advance(record, Phase.HOOK);
-        } catch (CoordinationException failure) {
-            log.warn("{}", failure.getMessage());
+        } catch (CoordinationException e) {
+            log.warn("{}", e.getMessage());
         }
     }
 
@@ -446,8 +446,8 @@ final class CrashRecovery {
     private Optional<UnitState> unitNow() {
         try {
             return Optional.of(deps.unit().state());
-        } catch (UnitException unknown) {
-            log.warn("{}", unknown.getMessage());
+        } catch (UnitException e) {
+            log.warn("{}", e.getMessage());
             return Optional.empty();
         }
     }
@@ -528,8 +528,8 @@ final class CrashRecovery {
         if (left.record().isPresent()) {
             try {
                 deps.record().clear(left.record().get().token());
-            } catch (CoordinationException failure) {
-                return new PendingWork.Unfinished(failure.getMessage());
+            } catch (CoordinationException e) {
+                return new PendingWork.Unfinished(e.getMessage());
             }
             log.info(
                     "the disruption record of operation {} is removed; nothing is left to do for {}",
@@ -591,8 +591,8 @@ final class CrashRecovery {
             if (comesBack) {
                 bringBack(new Left(node.get(), Optional.empty(), record));
             }
-        } catch (CoordinationException | JournalException failure) {
-            log.warn("{}", failure.getMessage());
+        } catch (CoordinationException | JournalException e) {
+            log.warn("{}", e.getMessage());
         }
         return new PendingWork.Unfinished(unreadable.getMessage());
     }

@@ -66,8 +66,8 @@ final class DataComparison {
                     ? new Outcome.Equal(revision, otherLabel)
                     : new Outcome.Different("at revision " + revision + " the keys of " + ownLabel + " have the hash "
                             + ours.hash() + ", but those of " + otherLabel + " have " + theirs.hash());
-        } catch (EtcdException failure) {
-            return new Outcome.Unknown(failure.getMessage());
+        } catch (EtcdException e) {
+            return new Outcome.Unknown(e.getMessage());
         }
     }
 

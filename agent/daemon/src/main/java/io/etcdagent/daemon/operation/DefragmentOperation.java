@@ -43,8 +43,8 @@ final class DefragmentOperation extends Operation {
             MemberStatus before = statusBefore();
             stop.recheckAndCommit();
             return verify(before, defragment(deps.localMember(), run.node().label(), before, run));
-        } catch (NotStopped reason) {
-            return run.undo(reason);
+        } catch (NotStopped e) {
+            return run.undo(e);
         } finally {
             stop.leaveQueue();
         }
@@ -53,9 +53,9 @@ final class DefragmentOperation extends Operation {
     private MemberStatus statusBefore() throws NotStopped {
         try {
             return deps.localMember().status(STATUS_TIMEOUT);
-        } catch (EtcdException failure) {
-            throw NotStopped.failed("the size of the backend file could not be read; " + run.nothingDone() + ": "
-                    + failure.getMessage());
+        } catch (EtcdException e) {
+            throw NotStopped.failed(
+                    "the size of the backend file could not be read; " + run.nothingDone() + ": " + e.getMessage());
         }
     }
 
@@ -74,9 +74,9 @@ final class DefragmentOperation extends Operation {
         try {
             run.call("defragment", () -> member.defragment(timeout));
             return "";
-        } catch (EtcdException failure) {
-            log.warn("the request to defragment {} failed: {}", label, failure.getMessage());
-            return failure.getMessage();
+        } catch (EtcdException e) {
+            log.warn("the request to defragment {} failed: {}", label, e.getMessage());
+            return e.getMessage();
         }
     }
 
@@ -103,8 +103,8 @@ final class DefragmentOperation extends Operation {
     private Optional<Long> sizeAfter() {
         try {
             return Optional.of(deps.localMember().status(STATUS_TIMEOUT).dbSize());
-        } catch (EtcdException failure) {
-            log.warn("the new size of the backend file could not be read: {}", failure.getMessage());
+        } catch (EtcdException e) {
+            log.warn("the new size of the backend file could not be read: {}", e.getMessage());
             return Optional.empty();
         }
     }

@@ -110,7 +110,7 @@ public record Dependencies(
     Optional<String> bootId() {
         try {
             return Optional.of(boot.id());
-        } catch (IOException unknown) {
+        } catch (IOException e) {
             return Optional.empty();
         }
     }

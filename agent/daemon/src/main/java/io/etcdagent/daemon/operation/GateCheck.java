@@ -255,8 +255,8 @@ public record GateCheck(Dependencies deps) {
     private Optional<String> joinObstacle() {
         try {
             return deps.unit().joinSettings().obstacle();
-        } catch (UnitException unknown) {
-            return Optional.of("its unit could not be checked: " + unknown.getMessage());
+        } catch (UnitException e) {
+            return Optional.of("its unit could not be checked: " + e.getMessage());
         }
     }
 
@@ -268,8 +268,8 @@ public record GateCheck(Dependencies deps) {
                     .<LockState>map(
                             holder -> new LockState.HeldByOther(deps.lock().describe(holder)))
                     .orElseGet(LockState.Free::new);
-        } catch (CoordinationException failure) {
-            return new LockState.Unknown(failure.getMessage());
+        } catch (CoordinationException e) {
+            return new LockState.Unknown(e.getMessage());
         }
     }
 
@@ -278,7 +278,7 @@ public record GateCheck(Dependencies deps) {
             return Optional.of(deps.lock().queue().places().stream()
                     .map(deps.lock()::describe)
                     .toList());
-        } catch (CoordinationException failure) {
+        } catch (CoordinationException e) {
             return Optional.empty();
         }
     }
@@ -297,8 +297,8 @@ public record GateCheck(Dependencies deps) {
             return own.test(standing.get())
                     ? new RecordState.Own(standing.get().operation())
                     : new RecordState.Other(standing.get().describe());
-        } catch (CoordinationException failure) {
-            return new RecordState.Unknown(failure.getMessage());
+        } catch (CoordinationException e) {
+            return new RecordState.Unknown(e.getMessage());
         }
     }
 

@@ -31,8 +31,8 @@ public interface Journal {
                     last.state(),
                     last.phase(),
                     Optional.ofNullable(last.invocationBefore())));
-        } catch (JournalException unknown) {
-            LoggerFactory.getLogger(Journal.class).debug("{}", unknown.getMessage());
+        } catch (JournalException e) {
+            LoggerFactory.getLogger(Journal.class).debug("{}", e.getMessage());
             return Optional.empty();
         }
     }
@@ -62,8 +62,8 @@ public interface Journal {
     default void writeIfPossible(JournalEntry entry) {
         try {
             write(entry);
-        } catch (JournalException failure) {
-            LoggerFactory.getLogger(Journal.class).warn("continuing without the journal: {}", failure.getMessage());
+        } catch (JournalException e) {
+            LoggerFactory.getLogger(Journal.class).warn("continuing without the journal: {}", e.getMessage());
         }
     }
 
@@ -78,13 +78,13 @@ public interface Journal {
                             ? Optional.empty()
                             : Optional.of(
                                     VersionedJson.read(text.get(), JournalEntry.class, "the journal " + file.path()));
-                } catch (IOException | CoordinationException failure) {
+                } catch (IOException | CoordinationException e) {
                     throw new JournalException(
-                            "the journal " + file.path() + " cannot be read: " + failure.getMessage()
+                            "the journal " + file.path() + " cannot be read: " + e.getMessage()
                                     + "; nothing is stopped on this node until it is moved aside and the agent"
                                     + " restarted: mv "
                                     + file.path() + " " + file.path() + ".aside",
-                            failure);
+                            e);
                 }
             }
 
@@ -92,9 +92,9 @@ public interface Journal {
             public void write(JournalEntry entry) throws JournalException {
                 try {
                     file.write(VersionedJson.write(entry));
-                } catch (IOException failure) {
+                } catch (IOException e) {
                     throw new JournalException(
-                            "the journal " + file.path() + " cannot be written: " + failure.getMessage(), failure);
+                            "the journal " + file.path() + " cannot be written: " + e.getMessage(), e);
                 }
             }
         };

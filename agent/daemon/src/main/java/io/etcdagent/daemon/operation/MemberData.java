@@ -66,10 +66,9 @@ public class MemberData {
             plan = directory.get().plan(deadId, time.now()).stream()
                     .map(rename -> rename.from() + " to " + rename.to())
                     .collect(Collectors.joining(", "));
-        } catch (IOException obstacle) {
+        } catch (IOException e) {
             return new DataState.Immovable(
-                    String.valueOf(obstacle.getMessage()),
-                    "Once that is fixed, check again: etcd-agentctl recover --dry-run");
+                    String.valueOf(e.getMessage()), "Once that is fixed, check again: etcd-agentctl recover --dry-run");
         }
         try {
             long snapshotFree = Files.getFileStore(state).getUsableSpace();
@@ -80,8 +79,8 @@ public class MemberData {
             long needed = others + others / 4 + MARGIN_BYTES + (shared ? others : 0);
             return new DataState.Movable(
                     plan.isEmpty() ? "no data" : plan, dataFree, needed, snapshotFree, others + (MARGIN_BYTES >> 4));
-        } catch (IOException failure) {
-            return new DataState.Immovable("the free space could not be read: " + failure, "See: df -h");
+        } catch (IOException e) {
+            return new DataState.Immovable("the free space could not be read: " + e, "See: df -h");
         }
     }
 
@@ -103,7 +102,7 @@ public class MemberData {
     public List<Path> kept(String deadId, Instant at) {
         try {
             return directory.isPresent() ? existing(directory.get().plan(deadId, at)) : List.of();
-        } catch (IOException obstacle) {
+        } catch (IOException e) {
             return List.of();
         }
     }
@@ -122,9 +121,9 @@ public class MemberData {
     public long bytes() {
         try {
             return directory.isPresent() ? directory.get().bytes() : 0;
-        } catch (IOException | UncheckedIOException comesAndGoes) {
+        } catch (IOException | UncheckedIOException e) {
             // Files may disappear while they are counted; the next count is soon.
-            log.debug("the size of the data could not be read", comesAndGoes);
+            log.debug("the size of the data could not be read", e);
             return 0;
         }
     }
@@ -144,8 +143,8 @@ public class MemberData {
                         snapshots, PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rwx------")));
             }
             dropUnfinished(snapshots);
-        } catch (IOException failure) {
-            throw new SnapshotException("no snapshot can be saved in " + snapshots + ": " + failure, failure);
+        } catch (IOException e) {
+            throw new SnapshotException("no snapshot can be saved in " + snapshots + ": " + e, e);
         }
         return new SnapshotFile(snapshot(name)).take(member, whileWaiting);
     }

@@ -91,10 +91,10 @@ final class MemberReplacement {
         try {
             run.goOnOnceWritten(Phase.REMOVE, "removing the dead member from the cluster");
             run.takeOverRecord();
-        } catch (JournalException | CoordinationException failure) {
+        } catch (JournalException | CoordinationException e) {
             // The plan may have been saved nevertheless. If not, nothing was changed, and crash recovery will find that
             // out.
-            return unfinished("the plan for the replacement could not be saved: " + failure.getMessage());
+            return unfinished("the plan for the replacement could not be saved: " + e.getMessage());
         }
         return goOn();
     }
@@ -131,8 +131,8 @@ final class MemberReplacement {
                 }
             }
             return verify();
-        } catch (Unfinished reason) {
-            return unfinished(reason.words);
+        } catch (Unfinished e) {
+            return unfinished(e.words);
         }
     }
 
@@ -175,8 +175,8 @@ final class MemberReplacement {
     private void onceWritten(Phase phase, String message) throws Unfinished {
         try {
             run.goOnOnceWritten(phase, message);
-        } catch (JournalException failure) {
-            throw new Unfinished(failure.getMessage());
+        } catch (JournalException e) {
+            throw new Unfinished(e.getMessage());
         }
     }
 
@@ -186,8 +186,8 @@ final class MemberReplacement {
         try {
             // A boot or the rescue timer may have started it again, with the old data.
             deps.unit().stop(SafeStop.STOP_TIMEOUT);
-        } catch (UnitException failure) {
-            throw new Unfinished("the dead etcd could not be stopped: " + failure.getMessage());
+        } catch (UnitException e) {
+            throw new Unfinished("the dead etcd could not be stopped: " + e.getMessage());
         }
         until("the dead member is removed", () -> {
             Optional<Member> dead = situation().stillListed(plan);
@@ -203,8 +203,8 @@ final class MemberReplacement {
         String initialCluster = situation().initialCluster();
         try {
             deps.unit().joinSettings().put(initialCluster);
-        } catch (UnitException failure) {
-            throw new Unfinished("etcd could not be told how to join: " + failure.getMessage());
+        } catch (UnitException e) {
+            throw new Unfinished("etcd could not be told how to join: " + e.getMessage());
         }
     }
 
@@ -219,8 +219,8 @@ final class MemberReplacement {
                     moved.isEmpty()
                             ? "there was no data to move aside"
                             : "kept: " + moved.stream().map(Path::toString).collect(Collectors.joining(", ")));
-        } catch (IOException failure) {
-            throw new Unfinished("the old data could not be moved aside: " + failure.getMessage());
+        } catch (IOException e) {
+            throw new Unfinished("the old data could not be moved aside: " + e.getMessage());
         }
     }
 
@@ -323,7 +323,7 @@ final class MemberReplacement {
             return deps.unit().logTail(1).stream()
                     .map(line -> "; etcd logged last: " + line)
                     .collect(Collectors.joining());
-        } catch (UnitException unknown) {
+        } catch (UnitException e) {
             return "";
         }
     }
@@ -452,12 +452,11 @@ final class MemberReplacement {
             try {
                 step.take();
                 return;
-            } catch (EtcdException failure) {
-                run.say("trying again: " + failure.getMessage());
+            } catch (EtcdException e) {
+                run.say("trying again: " + e.getMessage());
                 if (deadline.passed()) {
-                    throw new Unfinished(
-                            "timed out after " + deps.verifyTimeout().toSeconds() + " s of waiting until " + what + ": "
-                                    + failure.getMessage());
+                    throw new Unfinished("timed out after "
+                            + deps.verifyTimeout().toSeconds() + " s of waiting until " + what + ": " + e.getMessage());
                 }
             }
             pause();

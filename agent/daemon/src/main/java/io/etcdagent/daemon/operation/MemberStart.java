@@ -227,18 +227,18 @@ final class MemberStart {
         } catch (HarmfulStartException e) {
             harm = Optional.of(e);
             listener.say("etcd was not started. " + e.getMessage());
-        } catch (UnitException failure) {
+        } catch (UnitException e) {
             startRefused = true;
             listener.say("etcd could not be started; trying again every " + START_AGAIN.toSeconds() + " s: "
-                    + failure.getMessage());
+                    + e.getMessage());
         }
     }
 
     private boolean seenRunning() {
         try {
             return RUNNING.contains(deps.unit().state().activeState());
-        } catch (UnitException unknown) {
-            log.warn("{}", unknown.getMessage());
+        } catch (UnitException e) {
+            log.warn("{}", e.getMessage());
             return false;
         }
     }

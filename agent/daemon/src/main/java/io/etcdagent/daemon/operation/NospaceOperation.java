@@ -85,8 +85,8 @@ final class NospaceOperation extends Operation {
                         withoutRoom));
             }
             return disarm(lookBetween(defragmented), totalSize(before), compacted);
-        } catch (NotStopped reason) {
-            return run.undo(reason);
+        } catch (NotStopped e) {
+            return run.undo(e);
         }
     }
 
@@ -97,8 +97,8 @@ final class NospaceOperation extends Operation {
         try {
             tellPlan(lookOrRefuse());
             return Result.of(OperationState.SUCCEEDED, "dry run: all gates are open; " + run.nothingDone());
-        } catch (NotStopped reason) {
-            Result refused = reason.result();
+        } catch (NotStopped e) {
+            Result refused = e.result();
             return Result.of(refused.state(), "dry run: " + refused.message(), refused.gates());
         }
     }
@@ -150,8 +150,8 @@ final class NospaceOperation extends Operation {
         long newest;
         try {
             newest = etcd.ask(CALL_TIMEOUT, EtcdConnection::revision);
-        } catch (EtcdException failure) {
-            throw NotStopped.failed(failure.getMessage() + "; nothing was done");
+        } catch (EtcdException e) {
+            throw NotStopped.failed(e.getMessage() + "; nothing was done");
         }
         OptionalLong configured = storage.quota().get();
         quota = configured.orElse(0) < 0 ? OptionalLong.of(Long.MAX_VALUE) : configured;
@@ -211,9 +211,9 @@ final class NospaceOperation extends Operation {
             run.commit();
             run.call("compact", () -> compact(revision));
             return revision;
-        } catch (EtcdException failure) {
+        } catch (EtcdException e) {
             throw NotStopped.failed("the history may not have been compacted, and no member was defragmented: "
-                    + failure.getMessage() + "; try again");
+                    + e.getMessage() + "; try again");
         }
     }
 
@@ -221,10 +221,10 @@ final class NospaceOperation extends Operation {
     private void compact(long revision) throws EtcdException {
         try {
             deps.localMember().compact(revision, COMPACT_TIMEOUT);
-        } catch (EtcdException failure) {
+        } catch (EtcdException e) {
             // Somebody else has compacted it meanwhile, which is just as good.
-            if (failure.kind() != EtcdException.Kind.COMPACTED) {
-                throw failure;
+            if (e.kind() != EtcdException.Kind.COMPACTED) {
+                throw e;
             }
         }
     }
@@ -273,9 +273,9 @@ final class NospaceOperation extends Operation {
             problem = DefragmentOperation.defragment(member, label, status, run);
             awaitAllHealthy(label, problem);
             after = member.status(CALL_TIMEOUT).dbSize();
-        } catch (EtcdException failure) {
+        } catch (EtcdException e) {
             throw NotStopped.failed("the size of the backend file of " + label
-                    + " could not be read; no other member is defragmented: " + failure.getMessage());
+                    + " could not be read; no other member is defragmented: " + e.getMessage());
         }
         if (!problem.isEmpty() && after >= before) {
             throw NotStopped.failed(label + " was not defragmented, and no other member will be: " + problem);
@@ -387,9 +387,9 @@ final class NospaceOperation extends Operation {
                 member.commit(Transaction.begin().put(scratchKey, ""), CALL_TIMEOUT);
                 member.commit(Transaction.begin().delete(scratchKey), CALL_TIMEOUT);
             }
-        } catch (EtcdException failure) {
-            throw NotStopped.failed("the alarm was disarmed, but not every member accepts writes: "
-                    + failure.getMessage() + "; see: etcd-agentctl alarms");
+        } catch (EtcdException e) {
+            throw NotStopped.failed("the alarm was disarmed, but not every member accepts writes: " + e.getMessage()
+                    + "; see: etcd-agentctl alarms");
         }
         long after = totalSize(cluster);
         return run.finish(

@@ -223,9 +223,9 @@ public final class OperationEvents implements MemberStart.Listener {
     private void tell(Consumer<OperationEvent> listener, OperationEvent event) {
         try {
             listener.accept(event);
-        } catch (RuntimeException broken) {
+        } catch (RuntimeException e) {
             listeners.remove(listener);
-            log.warn("a listener of operation {} is dropped", event.operation().id(), broken);
+            log.warn("a listener of operation {} is dropped", event.operation().id(), e);
         }
     }
 }

@@ -83,11 +83,8 @@ public final class OperationHistory implements AutoCloseable {
                     .sorted(Comparator.reverseOrder())
                     .flatMap(file -> read(file).stream())
                     .toList();
-        } catch (IOException | UncheckedIOException unreadable) {
-            log.warn(
-                    "earlier operations of this node are not known: {} cannot be read: {}",
-                    directory,
-                    unreadable.getMessage());
+        } catch (IOException | UncheckedIOException e) {
+            log.warn("earlier operations of this node are not known: {} cannot be read: {}", directory, e.getMessage());
             return List.of();
         }
     }
@@ -95,8 +92,8 @@ public final class OperationHistory implements AutoCloseable {
     private Optional<Saved> read(Path file) {
         try {
             return Optional.of(VersionedJson.read(Files.readString(file), Saved.class, file.toString()));
-        } catch (IOException | CoordinationException unreadable) {
-            log.warn("an earlier operation is skipped: {}: {}", file, unreadable.getMessage());
+        } catch (IOException | CoordinationException e) {
+            log.warn("an earlier operation is skipped: {}: {}", file, e.getMessage());
             return Optional.empty();
         }
     }
@@ -120,8 +117,8 @@ public final class OperationHistory implements AutoCloseable {
         change(operation, () -> {
             try {
                 Files.deleteIfExists(file(operation));
-            } catch (IOException failure) {
-                log.info("an old operation is kept: {}", failure.toString());
+            } catch (IOException e) {
+                log.info("an old operation is kept: {}", e.toString());
             }
         });
     }
@@ -142,7 +139,7 @@ public final class OperationHistory implements AutoCloseable {
                     Optional.ofNullable(changes.remove(operation)).ifPresent(Runnable::run);
                 }
             } while (!last);
-        } catch (InterruptedException stopped) {
+        } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
         }
     }
@@ -157,13 +154,13 @@ public final class OperationHistory implements AutoCloseable {
             Files.createDirectories(directory);
             new AtomicFile(file).write(VersionedJson.write(new Saved(key.orElse(null), events.kept())));
             failing = false;
-        } catch (IOException failure) {
+        } catch (IOException e) {
             if (!failing) {
                 log.warn(
                         "an operation cannot be saved in {} ({}); after a restart this agent will not know it, and a"
                                 + " repeated request would start another one",
                         file,
-                        failure.toString());
+                        e.toString());
             }
             failing = true;
         }
@@ -178,7 +175,7 @@ public final class OperationHistory implements AutoCloseable {
             if (writer.isPresent() && !writer.get().join(LAST_WRITES_TIMEOUT)) {
                 log.warn("the newest events of operations were not saved in time in {}", directory);
             }
-        } catch (InterruptedException stopped) {
+        } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
         }
     }

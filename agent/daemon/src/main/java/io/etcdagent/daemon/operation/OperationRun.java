@@ -246,8 +246,8 @@ final class OperationRun {
         }
         try {
             task.get();
-        } catch (ExecutionException failure) {
-            Throwable cause = failure.getCause();
+        } catch (ExecutionException e) {
+            Throwable cause = e.getCause();
             if (cause == null || cause instanceof RuntimeException || cause instanceof Error) {
                 throw new IllegalStateException("the call to " + what + " had an internal error", cause);
             }
@@ -274,8 +274,8 @@ final class OperationRun {
             if (ownRecord().isPresent()) {
                 record = Optional.of(deps.record().advance(record.get(), phase));
             }
-        } catch (JournalException | CoordinationException failure) {
-            throw NotStopped.failed(failure.getMessage() + "; " + nothingDone());
+        } catch (JournalException | CoordinationException e) {
+            throw NotStopped.failed(e.getMessage() + "; " + nothingDone());
         }
         events.enter(phase, message);
     }
@@ -314,8 +314,8 @@ final class OperationRun {
         try {
             // Read again first, because the last write may have been made although its answer was lost.
             record = Optional.of(deps.record().advance(deps.record().reread(record.get()), phase));
-        } catch (CoordinationException failure) {
-            log.warn("phase {} could not be recorded in etcd; continuing: {}", phase.wireName(), failure.getMessage());
+        } catch (CoordinationException e) {
+            log.warn("phase {} could not be recorded in etcd; continuing: {}", phase.wireName(), e.getMessage());
         }
     }
 
@@ -417,8 +417,8 @@ final class OperationRun {
             if (record.isPresent()) {
                 record = Optional.of(deps.record().takeOver(deps.record().reread(record.get()), disruption()));
             }
-        } catch (CoordinationException failure) {
-            log.warn("the disruption record still names the member that was replaced: {}", failure.getMessage());
+        } catch (CoordinationException e) {
+            log.warn("the disruption record still names the member that was replaced: {}", e.getMessage());
         }
     }
 
@@ -497,15 +497,15 @@ final class OperationRun {
         if (recordTried) {
             try {
                 removeRecord();
-            } catch (CoordinationException failure) {
-                result = result.butLeft("the disruption record could not be removed yet; this agent keeps trying: "
-                        + failure.getMessage());
+            } catch (CoordinationException e) {
+                result = result.butLeft(
+                        "the disruption record could not be removed yet; this agent keeps trying: " + e.getMessage());
             }
         }
         try {
             deps.journal().write(withEarlier().undone(result.state()));
-        } catch (JournalException failure) {
-            result = result.butLeft(failure.getMessage());
+        } catch (JournalException e) {
+            result = result.butLeft(e.getMessage());
         }
         return result;
     }
@@ -517,9 +517,9 @@ final class OperationRun {
                 deps.starter().start();
             } catch (HarmfulStartException e) {
                 say("etcd was not started again. " + e.getMessage());
-            } catch (UnitException failure) {
+            } catch (UnitException e) {
                 // systemd may still stop it. Crash recovery undoes the rest once a start is accepted.
-                return reason.result().butLeft("etcd could not be started again yet: " + failure.getMessage());
+                return reason.result().butLeft("etcd could not be started again yet: " + e.getMessage());
             }
         }
         return undo(reason);
@@ -538,8 +538,8 @@ final class OperationRun {
         events.enter(Phase.CLEANUP, message);
         try {
             cleanUp.run();
-        } catch (UnitException | CoordinationException failure) {
-            return result.butLeft("cleanup failed; this agent keeps trying: " + failure.getMessage());
+        } catch (UnitException | CoordinationException e) {
+            return result.butLeft("cleanup failed; this agent keeps trying: " + e.getMessage());
         }
         entry = entry.ended(result.state());
         deps.journal().writeIfPossible(entry);

@@ -260,7 +260,7 @@ public final class Operations implements AutoCloseable {
             while (!isReady() && !knowsItsMember.passed()) {
                 pause.await(ASK_AGAIN);
             }
-        } catch (InterruptedException stopped) {
+        } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
         }
     }
@@ -420,7 +420,7 @@ public final class Operations implements AutoCloseable {
                                 ? LOOK_EVERY
                                 : LOOK_AGAIN_SOON);
             }
-        } catch (InterruptedException stopped) {
+        } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
         }
     }
@@ -473,9 +473,9 @@ public final class Operations implements AutoCloseable {
     private static Result carryOut(Operation operation) throws InterruptedException {
         try {
             return operation.run.request().dryRun() ? operation.dryRun() : operation.run();
-        } catch (RuntimeException defect) {
-            log.error("operation {} failed with an internal error", operation.run.id(), defect);
-            return Result.unfinished("an internal error ended it; see the agent's log: " + defect, List.of());
+        } catch (RuntimeException e) {
+            log.error("operation {} failed with an internal error", operation.run.id(), e);
+            return Result.unfinished("an internal error ended it; see the agent's log: " + e, List.of());
         }
     }
 
@@ -491,9 +491,9 @@ public final class Operations implements AutoCloseable {
             }
             left = crashRecovery.pass(deps.node().get());
             endInterrupted(left);
-        } catch (RuntimeException defect) {
-            log.error("crash recovery failed with an internal error", defect);
-            left = new PendingWork.Unfinished("an internal error; see the agent's log: " + defect);
+        } catch (RuntimeException e) {
+            log.error("crash recovery failed with an internal error", e);
+            left = new PendingWork.Unfinished("an internal error; see the agent's log: " + e);
         }
         tell(left);
         found(left);
@@ -507,7 +507,7 @@ public final class Operations implements AutoCloseable {
     private Optional<JournalEntry> unfinishedReplacement() {
         try {
             return deps.journal().read().filter(JournalEntry::replacesMember);
-        } catch (JournalException unreadable) {
+        } catch (JournalException e) {
             // Crash recovery reports that.
             return Optional.empty();
         }
@@ -570,7 +570,7 @@ public final class Operations implements AutoCloseable {
         Optional<JournalEntry> entry;
         try {
             entry = deps.journal().read();
-        } catch (JournalException unreadable) {
+        } catch (JournalException e) {
             // Crash recovery reports that. Until the journal can be read, nobody knows.
             return;
         }
@@ -625,10 +625,10 @@ public final class Operations implements AutoCloseable {
                 deps.starter().startOrFail();
                 log.warn("this agent exits in the middle of an operation; etcd was told to start, and the agent"
                         + " verifies that when it starts again");
-            } catch (UnitException failure) {
+            } catch (UnitException e) {
                 log.error(
                         "this agent exits in the middle of an operation, and etcd could not be started: {}",
-                        failure.getMessage());
+                        e.getMessage());
             }
         }
         history.close();
@@ -637,7 +637,7 @@ public final class Operations implements AutoCloseable {
     private static boolean hasEnded(Optional<Time.Worker> worker) {
         try {
             return worker.isEmpty() || worker.get().join(UNDO_TIMEOUT);
-        } catch (InterruptedException stopped) {
+        } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
             return false;
         }

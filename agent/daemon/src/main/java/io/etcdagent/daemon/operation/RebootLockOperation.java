@@ -34,8 +34,8 @@ final class RebootLockOperation extends Operation {
                     "you can reboot the host of " + run.node().label()
                             + " now; no other member is stopped until it is back; if you do not reboot it:"
                             + " etcd-agentctl reboot-lock release");
-        } catch (NotStopped reason) {
-            return run.undo(reason);
+        } catch (NotStopped e) {
+            return run.undo(e);
         } finally {
             stop.leaveQueue();
         }

@@ -90,16 +90,16 @@ final class RebuildOperation extends Operation {
                 checkBeforeRename();
             }
             return makeCluster();
-        } catch (NotStopped reason) {
+        } catch (NotStopped e) {
             restored.drop();
-            Result result = run.undoReplacement(reason);
+            Result result = run.undoReplacement(e);
             if (resumed && !result.unfinished()) {
                 // An earlier process of the agent may have armed it.
                 run.timerRenewal().disarm();
             }
             return result;
-        } catch (UnitException | IOException | JournalException failure) {
-            return unfinished(failure.getMessage());
+        } catch (UnitException | IOException | JournalException e) {
+            return unfinished(e.getMessage());
         }
     }
 
@@ -158,8 +158,8 @@ final class RebuildOperation extends Operation {
         }
         try {
             deps.unit().stop(SafeStop.STOP_TIMEOUT);
-        } catch (UnitException failure) {
-            throw NotStopped.failed("etcd could not be stopped; nothing was changed: " + failure.getMessage());
+        } catch (UnitException e) {
+            throw NotStopped.failed("etcd could not be stopped; nothing was changed: " + e.getMessage());
         }
     }
 
@@ -325,9 +325,9 @@ final class RebuildOperation extends Operation {
                 run.setMember(members.clusterId(), member.status(CALL).memberId());
                 clusters.belongTo(members);
                 return;
-            } catch (EtcdException notYet) {
+            } catch (EtcdException e) {
                 if (deadline.passed()) {
-                    throw new IOException("etcd does not serve: " + notYet.getMessage(), notYet);
+                    throw new IOException("etcd does not serve: " + e.getMessage(), e);
                 }
             }
             run.pause(LOOK_AGAIN);

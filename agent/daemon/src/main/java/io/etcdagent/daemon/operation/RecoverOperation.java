@@ -87,8 +87,8 @@ final class RecoverOperation extends Operation {
             stop.recheckAndCommit();
             Result result = replacement.begin(plan);
             return warning.map(result::precededBy).orElse(result);
-        } catch (NotStopped reason) {
-            Result result = run.undoReplacement(reason);
+        } catch (NotStopped e) {
+            Result result = run.undoReplacement(e);
             stop.leaveQueue();
             if (!result.unfinished()) {
                 // Otherwise crash recovery still has to remove the record from the rebuilt cluster.
@@ -146,9 +146,9 @@ final class RecoverOperation extends Operation {
                             run.events()::stillRunning);
             run.say("the snapshot of " + label + ", " + FileSize.format(taken.bytes()) + ", SHA-256 " + taken.sha256()
                     + ", is verified and saved: " + taken.path());
-        } catch (SnapshotException failure) {
+        } catch (SnapshotException e) {
             throw NotStopped.failed(
-                    "no snapshot of " + label + " could be taken, so nothing was changed: " + failure.getMessage());
+                    "no snapshot of " + label + " could be taken, so nothing was changed: " + e.getMessage());
         }
     }
 
@@ -157,8 +157,8 @@ final class RecoverOperation extends Operation {
         Optional<Disruption> earlier;
         try {
             earlier = run.findRecord();
-        } catch (CoordinationException failure) {
-            throw NotStopped.failed(failure.getMessage() + "; nothing was changed");
+        } catch (CoordinationException e) {
+            throw NotStopped.failed(e.getMessage() + "; nothing was changed");
         }
         if (earlier.isPresent()) {
             run.begin(
@@ -173,8 +173,8 @@ final class RecoverOperation extends Operation {
     private void keepEtcdDown() throws NotStopped {
         try {
             deps.unit().stop(SafeStop.STOP_TIMEOUT);
-        } catch (UnitException failure) {
-            throw NotStopped.failed("the dead etcd could not be stopped; nothing was changed: " + failure.getMessage());
+        } catch (UnitException e) {
+            throw NotStopped.failed("the dead etcd could not be stopped; nothing was changed: " + e.getMessage());
         }
     }
 
@@ -202,9 +202,8 @@ final class RecoverOperation extends Operation {
             } else {
                 stop.writeRecordAnew();
             }
-        } catch (CoordinationException | NotStopped failure) {
-            return Result.unfinished(
-                    "the replacement waits for its disruption record: " + failure.getMessage(), List.of());
+        } catch (CoordinationException | NotStopped e) {
+            return Result.unfinished("the replacement waits for its disruption record: " + e.getMessage(), List.of());
         }
         Optional<Result> obstacle = phase == Phase.REMOVE ? obstacleToRemoval() : Optional.empty();
         return obstacle.isPresent() ? obstacle.get() : replacement.goOn();
@@ -236,8 +235,8 @@ final class RecoverOperation extends Operation {
             try {
                 cleanUp(run.entry(), deps);
                 return Optional.of(Result.of(OperationState.FAILED, words));
-            } catch (CoordinationException | JournalException failure) {
-                return Optional.of(Result.unfinished(words + "; cleanup failed: " + failure.getMessage(), List.of()));
+            } catch (CoordinationException | JournalException e) {
+                return Optional.of(Result.unfinished(words + "; cleanup failed: " + e.getMessage(), List.of()));
             }
         }
         List<GateView> closed = Gate.closedAmong(deps.gates().dryRun(run.request())).stream()
@@ -298,8 +297,8 @@ final class RecoverOperation extends Operation {
                     // Otherwise they belong to an earlier recovery, which still needs them.
                     deps.unit().joinSettings().clear();
                 }
-            } catch (UnitException failure) {
-                log.warn("{}", failure.getMessage());
+            } catch (UnitException e) {
+                log.warn("{}", e.getMessage());
             }
         }
         if (standing.filter(found -> found.disruption().operation().equals(entry.operation()))

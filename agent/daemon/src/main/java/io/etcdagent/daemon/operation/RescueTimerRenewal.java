@@ -35,9 +35,9 @@ final class RescueTimerRenewal {
         armed();
         try {
             unit.rescueTimer().arm();
-        } catch (UnitException failure) {
+        } catch (UnitException e) {
             next = Optional.of(time.after(AFTER_FAILURE));
-            log.warn("the rescue timer could not be armed again: {}", failure.getMessage());
+            log.warn("the rescue timer could not be armed again: {}", e.getMessage());
         }
     }
 
@@ -72,10 +72,10 @@ final class RescueTimerRenewal {
         end();
         try {
             unit.rescueTimer().disarm();
-        } catch (UnitException failure) {
+        } catch (UnitException e) {
             log.warn(
                     "the rescue timer could not be disarmed, which is harmless while etcd is running: {}",
-                    failure.getMessage());
+                    e.getMessage());
         }
     }
 }

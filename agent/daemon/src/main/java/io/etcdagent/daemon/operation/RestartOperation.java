@@ -41,8 +41,8 @@ final class RestartOperation extends Operation {
             Optional<String> why =
                     between.isEmpty() ? Optional.empty() : deps.steps().needless(between.get());
             return why.map(words -> Result.of(OperationState.SUCCEEDED, words + "; " + run.nothingDone()));
-        } catch (UnitException unknown) {
-            return Optional.of(Result.of(OperationState.FAILED, unknown.getMessage() + "; " + run.nothingDone()));
+        } catch (UnitException e) {
+            return Optional.of(Result.of(OperationState.FAILED, e.getMessage() + "; " + run.nothingDone()));
         }
     }
 
@@ -67,8 +67,8 @@ final class RestartOperation extends Operation {
                 problem = runStep(between.get());
             }
             return MemberStart.bringBack(run, problem);
-        } catch (NotStopped reason) {
-            return run.undo(reason);
+        } catch (NotStopped e) {
+            return run.undo(e);
         } finally {
             stop.leaveQueue();
         }
@@ -93,8 +93,8 @@ final class RestartOperation extends Operation {
             BetweenSteps.Ended ended = awaitEnd(step);
             step.end(STEP_END_TIMEOUT);
             return ended.succeeded() ? "" : "the step " + name + " failed: " + ended.words();
-        } catch (UnitException failure) {
-            return "the step " + name + " did not finish: " + failure.getMessage();
+        } catch (UnitException e) {
+            return "the step " + name + " did not finish: " + e.getMessage();
         }
     }
 
@@ -135,8 +135,8 @@ final class RestartOperation extends Operation {
     private static Optional<BetweenSteps.Ended> endOf(BetweenSteps.Step step) {
         try {
             return ended(step);
-        } catch (UnitException failure) {
-            log.warn("it is not known whether the step {} has ended: {}", step.name(), failure.getMessage());
+        } catch (UnitException e) {
+            log.warn("it is not known whether the step {} has ended: {}", step.name(), e.getMessage());
             return Optional.empty();
         }
     }
@@ -152,8 +152,8 @@ final class RestartOperation extends Operation {
                 }
                 linesTold = Math.min(linesTold + 1, MOST_LINES_TOLD + 1);
             }
-        } catch (UnitException failure) {
-            log.warn("the output of the step {} cannot be read: {}", step.name(), failure.getMessage());
+        } catch (UnitException e) {
+            log.warn("the output of the step {} cannot be read: {}", step.name(), e.getMessage());
         }
     }
 }

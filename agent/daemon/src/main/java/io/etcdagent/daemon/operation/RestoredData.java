@@ -184,9 +184,9 @@ public final class RestoredData {
                     index,
                     members.stream().map(StoredMember::id).collect(Collectors.toSet()),
                     obstacle(info));
-        } catch (IOException | CorruptionException unusable) {
-            return DataSource.unreadable("There is no usable data: " + describe(unusable) + "."
-                    + (backup.isPresent() && unusable instanceof FileSystemException
+        } catch (IOException | CorruptionException e) {
+            return DataSource.unreadable("There is no usable data: " + describe(e) + "."
+                    + (backup.isPresent() && e instanceof FileSystemException
                             ? " The agent reads what etcd's user may read, and sees nothing of /tmp, /home and"
                                     + " /root."
                             : ""));
@@ -199,10 +199,10 @@ public final class RestoredData {
             return KeyStore.read(file(backup), KeyStore::check).value().damages().stream()
                     .findFirst()
                     .map(Corruption::toString);
-        } catch (CorruptionException damaged) {
-            return Optional.of(damaged.corruption().toString());
-        } catch (IOException unreadable) {
-            return Optional.of(describe(unreadable));
+        } catch (CorruptionException e) {
+            return Optional.of(e.corruption().toString());
+        } catch (IOException e) {
+            return Optional.of(describe(e));
         }
     }
 
@@ -228,8 +228,8 @@ public final class RestoredData {
         DataDirectory data = new DataDirectory(directory(), known().walDirectory());
         try {
             data.plan("0", Instant.EPOCH);
-        } catch (IOException immovable) {
-            return Optional.of("The old data cannot be moved aside: " + immovable.getMessage() + ".");
+        } catch (IOException e) {
+            return Optional.of("The old data cannot be moved aside: " + e.getMessage() + ".");
         }
         long needed = info.fileBytes() + MemberData.MARGIN_BYTES;
         long free = data.usableSpace();
@@ -386,8 +386,8 @@ public final class RestoredData {
             if (wal.isPresent()) {
                 delete(madeFor(wal.get()));
             }
-        } catch (IOException failure) {
-            log.warn("data that was restored and is not needed could not be deleted: {}", failure.toString());
+        } catch (IOException e) {
+            log.warn("data that was restored and is not needed could not be deleted: {}", e.toString());
         }
     }
 

@@ -68,13 +68,13 @@ final class SafeStop {
         run.begin(Phase.QUEUE, "requesting the restart lock");
         try {
             takeLock();
-        } catch (CoordinationException failure) {
+        } catch (CoordinationException e) {
             if (lock.isPresent()) {
-                throw NotStopped.failed(failure.getMessage());
+                throw NotStopped.failed(e.getMessage());
             }
             // Usually there is no quorum, and the gates explain that better than a call without an answer.
             List<GateView> closed = Gate.closedAmong(deps.gates().dryRun(run.request()));
-            String words = failure.getMessage() + "; " + run.nothingDone();
+            String words = e.getMessage() + "; " + run.nothingDone();
             throw closed.isEmpty()
                     ? NotStopped.failed(words)
                     : NotStopped.refused(words + "; blocked by " + Gate.summary(closed), closed);
@@ -164,9 +164,9 @@ final class SafeStop {
         String label = next.get().member().label();
         try {
             deps.localMember().moveLeader(next.get().member().id(), TRANSFER_TIMEOUT);
-        } catch (EtcdException failure) {
+        } catch (EtcdException e) {
             throw NotStopped.failed("leadership could not be transferred to " + label + ": "
-                    + failure.getMessage() + "; "
+                    + e.getMessage() + "; "
                     + run.nothingDone() + "; try again when the cluster is stable");
         }
         awaitConfirmation(next.get());
@@ -196,8 +196,8 @@ final class SafeStop {
                 last = leader.isNone()
                         ? "it sees no leader"
                         : "it still sees " + run.node().label() + " as the leader";
-            } catch (EtcdException failure) {
-                last = failure.getMessage();
+            } catch (EtcdException e) {
+                last = e.getMessage();
             }
             run.pause(ASK_LEADER_AGAIN);
         }
@@ -211,8 +211,8 @@ final class SafeStop {
         run.begin(Phase.RECORD, "writing the disruption record");
         try {
             run.writeRecord(lock.orElseThrow().place());
-        } catch (CoordinationException failure) {
-            throw NotStopped.failed(failure.getMessage());
+        } catch (CoordinationException e) {
+            throw NotStopped.failed(e.getMessage());
         }
     }
 
@@ -240,9 +240,9 @@ final class SafeStop {
         stopBy = Optional.of(deps.time().after(stopWithin));
         try {
             deps.unit().rescueTimer().arm();
-        } catch (UnitException failure) {
+        } catch (UnitException e) {
             throw NotStopped.failed(
-                    "the rescue timer could not be armed, and without it nothing is stopped: " + failure.getMessage());
+                    "the rescue timer could not be armed, and without it nothing is stopped: " + e.getMessage());
         }
     }
 
@@ -251,8 +251,8 @@ final class SafeStop {
         run.begin(Phase.ARM_TIMER, "disarming the rescue timer, so that etcd stays down");
         try {
             deps.unit().rescueTimer().disarm();
-        } catch (UnitException failure) {
-            throw NotStopped.failed(failure.getMessage() + "; " + run.nothingDone());
+        } catch (UnitException e) {
+            throw NotStopped.failed(e.getMessage() + "; " + run.nothingDone());
         }
     }
 
@@ -291,8 +291,8 @@ final class SafeStop {
     private void requireRescueTimer() throws NotStopped {
         try {
             deps.unit().rescueTimer().requireArmed();
-        } catch (UnitException failure) {
-            throw NotStopped.failed("without the rescue timer nothing is stopped: " + failure.getMessage());
+        } catch (UnitException e) {
+            throw NotStopped.failed("without the rescue timer nothing is stopped: " + e.getMessage());
         }
     }
 
@@ -313,12 +313,12 @@ final class SafeStop {
         String problem = "";
         try {
             deps.unit().stop(STOP_TIMEOUT);
-        } catch (UnitException failure) {
-            log.warn("etcd of {} did not stop properly: {}", run.node().label(), failure.getMessage());
+        } catch (UnitException e) {
+            log.warn("etcd of {} did not stop properly: {}", run.node().label(), e.getMessage());
             if (takeBackStop()) {
-                throw NotStopped.failed("etcd could not be stopped and is still running: " + failure.getMessage());
+                throw NotStopped.failed("etcd could not be stopped and is still running: " + e.getMessage());
             }
-            problem = "etcd did not stop properly: " + failure.getMessage();
+            problem = "etcd did not stop properly: " + e.getMessage();
         }
         if (stopBy.filter(Deadline::passed).isPresent()) {
             run.timerRenewal().arm();
@@ -337,8 +337,8 @@ final class SafeStop {
             UnitState state = deps.unit().state();
             return state.active()
                     && state.invocation().equals(Optional.ofNullable(run.entry().invocationBefore()));
-        } catch (UnitException unknown) {
-            log.warn("{}", unknown.getMessage());
+        } catch (UnitException e) {
+            log.warn("{}", e.getMessage());
             return false;
         }
     }

@@ -44,8 +44,8 @@ final class StopOperation extends Operation {
                     OperationState.SUCCEEDED,
                     run.node().label()
                             + " is stopped, and no other member is stopped until you start it: etcd-agentctl start");
-        } catch (NotStopped reason) {
-            return run.undo(reason);
+        } catch (NotStopped e) {
+            return run.undo(e);
         } finally {
             stop.leaveQueue();
         }

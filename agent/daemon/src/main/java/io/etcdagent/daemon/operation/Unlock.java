@@ -102,9 +102,9 @@ public record Unlock(Dependencies deps, Operations operations) {
             try {
                 // systemd may still have a stop in its queue; a start takes that back.
                 deps.starter().startOrFail();
-            } catch (UnitException failure) {
+            } catch (UnitException e) {
                 throw refused("it is not known whether " + label
-                        + " is about to be stopped, because its unit cannot be started: " + failure.getMessage());
+                        + " is about to be stopped, because its unit cannot be started: " + e.getMessage());
             }
         }
         ClusterView cluster = deps.cluster();

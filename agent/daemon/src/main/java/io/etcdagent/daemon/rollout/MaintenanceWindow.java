@@ -60,11 +60,11 @@ record MaintenanceWindow(String text, Set<DayOfWeek> days, LocalTime from, Local
                     LocalTime.parse(parts.group(2), TIME),
                     LocalTime.parse(parts.group(3), TIME),
                     zone);
-        } catch (DateTimeException mistake) {
+        } catch (DateTimeException e) {
             throw new DateTimeException(
-                    "'" + text + "' is not a maintenance window (" + mistake.getMessage() + "); use for example"
+                    "'" + text + "' is not a maintenance window (" + e.getMessage() + "); use for example"
                             + " 'Sat 02:00-05:00', 'Mon..Fri 22:00-02:00' or '02:00-05:00 Europe/Berlin'",
-                    mistake);
+                    e);
         }
     }
 

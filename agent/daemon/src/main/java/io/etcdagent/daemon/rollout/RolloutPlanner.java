@@ -109,8 +109,8 @@ public final class RolloutPlanner {
             return repeated(key)
                     .orElseThrow(() -> new RequestRefused(
                             Why.CONFLICT, "another rollout was started at the same time; see: etcd-agentctl rollout"));
-        } catch (CoordinationException failure) {
-            throw new RequestRefused(Why.NOT_READY, failure.getMessage());
+        } catch (CoordinationException e) {
+            throw new RequestRefused(Why.NOT_READY, e.getMessage());
         }
     }
 
@@ -176,8 +176,8 @@ public final class RolloutPlanner {
     private static Optional<MaintenanceWindow> window(RolloutRequest request) throws RequestRefused {
         try {
             return Optional.ofNullable(request.window()).map(MaintenanceWindow::parse);
-        } catch (DateTimeException mistake) {
-            throw invalid(String.valueOf(mistake.getMessage()));
+        } catch (DateTimeException e) {
+            throw invalid(String.valueOf(e.getMessage()));
         }
     }
 
@@ -340,8 +340,8 @@ public final class RolloutPlanner {
         List<String> missing;
         try {
             missing = withoutAgent(members, patience);
-        } catch (CoordinationException failure) {
-            return gate(AGENTS_PRESENT, false, failure.getMessage(), "see: etcd-agentctl health");
+        } catch (CoordinationException e) {
+            return gate(AGENTS_PRESENT, false, e.getMessage(), "see: etcd-agentctl health");
         }
         return gate(
                 AGENTS_PRESENT,
@@ -367,7 +367,7 @@ public final class RolloutPlanner {
             }
             try {
                 time.signal().await(LOOK_FOR_AGENTS);
-            } catch (InterruptedException stopped) {
+            } catch (InterruptedException e) {
                 Thread.currentThread().interrupt();
                 return missing;
             }
@@ -398,8 +398,8 @@ public final class RolloutPlanner {
                     active.isEmpty(),
                     active.map(RolloutPlanner::inTheWay).orElse("no other rollout is running or paused"),
                     "see: etcd-agentctl rollout");
-        } catch (CoordinationException failure) {
-            return gate(name, false, failure.getMessage(), "see: etcd-agentctl status");
+        } catch (CoordinationException e) {
+            return gate(name, false, e.getMessage(), "see: etcd-agentctl status");
         }
     }
 }

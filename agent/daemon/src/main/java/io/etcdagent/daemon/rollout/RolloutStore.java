@@ -93,8 +93,8 @@ public final class RolloutStore {
         for (KeyValue key : oldestFirst()) {
             try {
                 read(Optional.of(key)).ifPresent(rollout -> newestFirst.add(0, rollout));
-            } catch (CoordinationException foreign) {
-                log.debug("{}", foreign.getMessage());
+            } catch (CoordinationException e) {
+                log.debug("{}", e.getMessage());
             }
         }
         return newestFirst;
@@ -168,7 +168,7 @@ public final class RolloutStore {
             return Optional.of(etcd.ask(STATUS_TIME, (member, deadline) -> member.status(deadline))
                             .leader())
                     .filter(leader -> !leader.isNone());
-        } catch (EtcdException unknown) {
+        } catch (EtcdException e) {
             return Optional.empty();
         }
     }

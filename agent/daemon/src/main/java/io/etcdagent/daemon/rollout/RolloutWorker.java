@@ -275,12 +275,12 @@ final class RolloutWorker {
             operation = Optional.of(view.id());
             cancelled = false;
             operations.events(view.id()).listen(event -> news.run());
-        } catch (RequestRefused rejected) {
-            if (rejected.why() == RequestRefused.Why.UNSUPPORTED) {
-                report(seen, own, RolloutMemberState.FAILED, rejected.words());
+        } catch (RequestRefused e) {
+            if (e.why() == RequestRefused.Why.UNSUPPORTED) {
+                report(seen, own, RolloutMemberState.FAILED, e.words());
             } else {
                 // The next look tries again.
-                report(seen, own, RolloutMemberState.RUNNING, "its agent cannot begin yet: " + rejected.words());
+                report(seen, own, RolloutMemberState.RUNNING, "its agent cannot begin yet: " + e.words());
             }
         }
     }
@@ -304,7 +304,7 @@ final class RolloutWorker {
     private Optional<OperationView> view(String id) {
         try {
             return Optional.of(operations.events(id).view());
-        } catch (RequestRefused forgotten) {
+        } catch (RequestRefused e) {
             return Optional.empty();
         }
     }
@@ -325,8 +325,8 @@ final class RolloutWorker {
                     seen.id(),
                     seen.running() ? "is outside of its window" : seen.standing(),
                     ours.id());
-        } catch (RequestRefused tooLate) {
-            log.debug("followed to its end: {}", tooLate.words());
+        } catch (RequestRefused e) {
+            log.debug("followed to its end: {}", e.words());
         }
     }
 
@@ -439,7 +439,7 @@ final class RolloutWorker {
     private Optional<EtcdVersion> runningVersion() {
         try {
             return EtcdVersion.parse(deps.localMember().status(STATUS_TIMEOUT).version());
-        } catch (EtcdException silent) {
+        } catch (EtcdException e) {
             return Optional.empty();
         }
     }
@@ -447,7 +447,7 @@ final class RolloutWorker {
     private Optional<String> run() {
         try {
             return deps.unit().state().invocation();
-        } catch (UnitException unknown) {
+        } catch (UnitException e) {
             return Optional.empty();
         }
     }
@@ -455,7 +455,7 @@ final class RolloutWorker {
     private List<String> newestLines() {
         try {
             return new EtcdLog(deps.unit().logTail(LOG_LINES), List.of()).last();
-        } catch (UnitException unknown) {
+        } catch (UnitException e) {
             return List.of();
         }
     }

@@ -135,8 +135,8 @@ public final class Rollouts implements AutoCloseable {
                 }
                 id = Optional.of(seen.id());
             }
-        } catch (CoordinationException failure) {
-            throw new RequestRefused(Why.NOT_READY, failure.getMessage());
+        } catch (CoordinationException e) {
+            throw new RequestRefused(Why.NOT_READY, e.getMessage());
         }
         throw new RequestRefused(Why.CONFLICT, "others keep changing the rollout at the same time; try again");
     }
@@ -274,16 +274,15 @@ public final class Rollouts implements AutoCloseable {
             lookAt(seen, local);
             trouble = "";
             notUnderstood = Optional.empty();
-        } catch (CoordinationException failure) {
-            if (!failure.getMessage().equals(trouble)) {
-                log.info("{}", failure.getMessage());
+        } catch (CoordinationException e) {
+            if (!e.getMessage().equals(trouble)) {
+                log.info("{}", e.getMessage());
             }
-            trouble = failure.getMessage();
-            notUnderstood =
-                    failure instanceof CoordinationException.NotUnderstood ? Optional.of(trouble) : Optional.empty();
-        } catch (RuntimeException defect) {
-            trouble = "the rollout cannot be continued because of an internal error: " + defect;
-            throw defect;
+            trouble = e.getMessage();
+            notUnderstood = e instanceof CoordinationException.NotUnderstood ? Optional.of(trouble) : Optional.empty();
+        } catch (RuntimeException e) {
+            trouble = "the rollout cannot be continued because of an internal error: " + e;
+            throw e;
         }
         return local.isPresent() ? LOOK_AGAIN : LOOK_FOR_MEMBER;
     }

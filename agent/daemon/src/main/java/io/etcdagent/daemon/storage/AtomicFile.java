@@ -31,7 +31,7 @@ public final class AtomicFile {
     public Optional<String> read() throws IOException {
         try {
             return Optional.of(Files.readString(path, StandardCharsets.UTF_8));
-        } catch (NoSuchFileException absent) {
+        } catch (NoSuchFileException e) {
             return Optional.empty();
         }
     }

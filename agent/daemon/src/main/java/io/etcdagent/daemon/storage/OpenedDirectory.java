@@ -39,7 +39,7 @@ public final class OpenedDirectory {
     private static boolean isOpened(Path path) {
         try {
             return DataDirectory.isMountPoint(path.toRealPath(), DataDirectory.MOUNTS);
-        } catch (IOException unseen) {
+        } catch (IOException e) {
             return true;
         }
     }

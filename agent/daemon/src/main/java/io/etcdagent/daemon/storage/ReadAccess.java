@@ -42,7 +42,7 @@ public final class ReadAccess {
     public static boolean ofEverybody(Path file) {
         try {
             return Files.getPosixFilePermissions(file).contains(PosixFilePermission.OTHERS_READ);
-        } catch (IOException unseen) {
+        } catch (IOException e) {
             return false;
         }
     }

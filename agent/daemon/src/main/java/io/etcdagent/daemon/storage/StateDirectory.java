@@ -30,16 +30,15 @@ public final class StateDirectory implements AutoCloseable {
         Path directory = path.toAbsolutePath().normalize();
         try {
             Files.createDirectories(directory);
-        } catch (IOException failure) {
-            throw new IOException(
-                    "cannot make the state directory " + directory + ": " + failure.getMessage(), failure);
+        } catch (IOException e) {
+            throw new IOException("cannot make the state directory " + directory + ": " + e.getMessage(), e);
         }
         FileChannel channel =
                 FileChannel.open(directory.resolve("agent.lock"), StandardOpenOption.CREATE, StandardOpenOption.WRITE);
         @Nullable FileLock lock;
         try {
             lock = channel.tryLock();
-        } catch (OverlappingFileLockException heldHere) {
+        } catch (OverlappingFileLockException e) {
             lock = null;
         }
         if (lock == null) {

@@ -93,8 +93,8 @@ public final class SystemdNotifier {
                     warnUnless(connected, assignments);
                 }
             });
-        } catch (RejectedExecutionException ended) {
-            log.warn("systemd could not be told {}: {}", assignments.replace('\n', ' '), ended.toString());
+        } catch (RejectedExecutionException e) {
+            log.warn("systemd could not be told {}: {}", assignments.replace('\n', ' '), e.toString());
         }
     }
 

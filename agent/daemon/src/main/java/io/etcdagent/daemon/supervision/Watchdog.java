@@ -210,7 +210,7 @@ public final class Watchdog implements AutoCloseable {
                 });
                 // Count from now on, because the whole machine may have been suspended before.
                 done.beat();
-            } catch (RejectedExecutionException full) {
+            } catch (RejectedExecutionException e) {
                 // As long as the queue is full, finished requests prove progress.
                 queued = false;
             }

@@ -71,7 +71,7 @@ public final class Loop implements AutoCloseable {
                 pulse.beat();
                 wakeUp.await(runOnce());
             }
-        } catch (InterruptedException ended) {
+        } catch (InterruptedException e) {
             log.debug("the loop {} ends", name);
         }
     }
@@ -81,10 +81,10 @@ public final class Loop implements AutoCloseable {
             Duration pause = round.run();
             lastDefect = "";
             return pause;
-        } catch (RuntimeException defect) {
-            if (!defect.toString().equals(lastDefect)) {
-                lastDefect = defect.toString();
-                log.error("the loop {} continues after an internal error", name, defect);
+        } catch (RuntimeException e) {
+            if (!e.toString().equals(lastDefect)) {
+                lastDefect = e.toString();
+                log.error("the loop {} continues after an internal error", name, e);
             }
             return AFTER_DEFECT;
         }
@@ -102,7 +102,7 @@ public final class Loop implements AutoCloseable {
                 if (!thread.join(END_WITHIN)) {
                     log.warn("the loop {} does not end, and is left behind", name);
                 }
-            } catch (InterruptedException stopped) {
+            } catch (InterruptedException e) {
                 Thread.currentThread().interrupt();
             }
         });

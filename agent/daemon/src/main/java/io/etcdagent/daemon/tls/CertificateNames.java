@@ -47,7 +47,7 @@ public final class CertificateNames {
                     found.addAll(Collections.list(attribute.getAll()));
                 }
             }
-        } catch (NamingException malformed) {
+        } catch (NamingException e) {
             return Optional.empty();
         }
         return found.size() == 1 && found.get(0) instanceof String name ? Optional.of(name) : Optional.empty();

@@ -64,7 +64,7 @@ class OpenApiExamplesTest {
                 publish(server.api.operationSubscriptions, Samples.event(1, "queue"));
                 publish(server.api.rolloutSubscriptions, Samples.rollout(RolloutState.SUCCEEDED));
             }
-        } catch (InterruptedException over) {
+        } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
         }
     }

@@ -113,7 +113,7 @@ final class AgentRegistryTest {
         asked.countDown();
         try {
             released.await();
-        } catch (InterruptedException ended) {
+        } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
         }
         throw new IllegalStateException("a defect of a test");

@@ -243,11 +243,11 @@ final class RestartLockTest {
     private static boolean awaitTurn(RestartLock.Claim claim, RestartLock.Waiting waiting) {
         try {
             return claim.await(waiting);
-        } catch (CoordinationException failure) {
-            throw new CompletionException(failure);
-        } catch (InterruptedException stopped) {
+        } catch (CoordinationException e) {
+            throw new CompletionException(e);
+        } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
-            throw new CompletionException(stopped);
+            throw new CompletionException(e);
         }
     }
 

@@ -81,8 +81,8 @@ final class SharedStateTest {
                     }
                     try {
                         return method.invoke(member, arguments);
-                    } catch (InvocationTargetException failure) {
-                        throw failure.getCause();
+                    } catch (InvocationTargetException e) {
+                        throw e.getCause();
                     }
                 });
     }
@@ -241,7 +241,7 @@ final class SharedStateTest {
             return state.get(cluster.keys().disruption(), Cluster.CALL)
                     .map(KeyValue::value)
                     .orElse("");
-        } catch (EtcdException nobodyAnswers) {
+        } catch (EtcdException e) {
             return UNREACHABLE;
         }
     }

@@ -83,7 +83,7 @@ final class ProvokedDiagnosisTest {
         try {
             cluster.heal();
             return true;
-        } catch (AssertionError | RuntimeException spoilt) {
+        } catch (AssertionError | RuntimeException e) {
             return false;
         }
     }

@@ -127,7 +127,7 @@ class EtcdHttpTest {
                 while (!never.await(20, TimeUnit.MILLISECONDS)) {
                     socket.getOutputStream().write('x');
                 }
-            } catch (InterruptedException stopped) {
+            } catch (InterruptedException e) {
                 Thread.currentThread().interrupt();
             }
         });
@@ -181,7 +181,7 @@ class EtcdHttpTest {
         Thread thread = new Thread(() -> {
             try (Socket socket = listening.accept()) {
                 service.serve(socket);
-            } catch (IOException gone) {
+            } catch (IOException e) {
                 // The client has closed the connection, or the test has ended.
             }
         });

@@ -65,8 +65,8 @@ final class GoAwayTest {
             } while (frame != HEADERS);
             out.write(frame(ANSWER + GO_AWAY));
             in.transferTo(OutputStream.nullOutputStream());
-        } catch (IOException stays) {
-            throw new IllegalStateException("the connection was not closed", stays);
+        } catch (IOException e) {
+            throw new IllegalStateException("the connection was not closed", e);
         }
     }
 

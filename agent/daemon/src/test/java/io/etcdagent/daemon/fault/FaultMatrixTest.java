@@ -51,9 +51,8 @@ final class FaultMatrixTest {
         try {
             assertEquals(List.of(), Trial.violations(of, healthy));
             held = true;
-        } catch (AssertionError | RuntimeException failure) {
-            throw new AssertionError(
-                    "-Dfaults=" + of.name() + ": " + failure.getMessage() + "\n" + logs(healthy), failure);
+        } catch (AssertionError | RuntimeException e) {
+            throw new AssertionError("-Dfaults=" + of.name() + ": " + e.getMessage() + "\n" + logs(healthy), e);
         } finally {
             Duration took = Duration.ofNanos(System.nanoTime() - begin);
             outcomes.add((held ? "held    " : "FAILED  ") + took.toSeconds() + " s  " + of.name());

@@ -226,11 +226,11 @@ final class Trial {
             throws AgentException {
         try {
             return Optional.of(new Operation(agent, agent.order(request)));
-        } catch (AgentProblemException refused) {
-            if (refused.gates().isEmpty()) {
-                throw refused;
+        } catch (AgentProblemException e) {
+            if (e.gates().isEmpty()) {
+                throw e;
             }
-            closed.addAll(refused.gates());
+            closed.addAll(e.gates());
             return Optional.empty();
         }
     }

@@ -97,9 +97,9 @@ class NastyClientsTest {
                     output.write(much, 0, much.length);
                     written.addAndGet(much.length);
                 }
-            } catch (OutputGone gone) {
-                end.complete(String.valueOf(gone.getMessage()));
-                throw gone;
+            } catch (OutputGone e) {
+                end.complete(String.valueOf(e.getMessage()));
+                throw e;
             }
         };
         RawClient silent = running.connect();

@@ -220,9 +220,9 @@ class RemoteLimitsTest {
         try {
             socket.getOutputStream().write(1);
             return socket.getInputStream().read() < 0;
-        } catch (SocketTimeoutException nothingYet) {
+        } catch (SocketTimeoutException e) {
             return false;
-        } catch (IOException closed) {
+        } catch (IOException e) {
             return true;
         }
     }
@@ -261,7 +261,7 @@ class RemoteLimitsTest {
             worker.complete(Thread.currentThread());
             try {
                 hold.await();
-            } catch (InterruptedException listenerCloses) {
+            } catch (InterruptedException e) {
                 RunningServer.await(hold);
             }
         };

@@ -105,7 +105,7 @@ public final class TlsClient implements Closeable {
             }
         } catch (java.net.SocketTimeoutException e) {
             throw new IOException("still open, after: " + received, e);
-        } catch (IOException closedAbruptly) {
+        } catch (IOException e) {
             return received.toString();
         }
         return received.toString();

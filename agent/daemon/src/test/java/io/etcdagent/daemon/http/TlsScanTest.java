@@ -77,8 +77,8 @@ class TlsScanTest {
         try {
             input.write(text.getBytes(StandardCharsets.US_ASCII));
             input.flush();
-        } catch (IOException gone) {
-            assertTrue(String.valueOf(gone.getMessage()).contains("Broken pipe"), gone::toString);
+        } catch (IOException e) {
+            assertTrue(String.valueOf(e.getMessage()).contains("Broken pipe"), e::toString);
         }
     }
 

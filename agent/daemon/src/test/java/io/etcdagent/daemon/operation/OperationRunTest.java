@@ -114,7 +114,7 @@ class OperationRunTest {
         try {
             run.commit();
             return true;
-        } catch (NotStopped cancelled) {
+        } catch (NotStopped e) {
             return false;
         }
     }

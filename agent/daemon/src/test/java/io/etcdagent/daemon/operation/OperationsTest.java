@@ -102,8 +102,8 @@ class OperationsTest {
         }
         try {
             next.complete(rehearse(operations));
-        } catch (RequestRefused rejected) {
-            next.completeExceptionally(rejected);
+        } catch (RequestRefused e) {
+            next.completeExceptionally(e);
         }
     }
 

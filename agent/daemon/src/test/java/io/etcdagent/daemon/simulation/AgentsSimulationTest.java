@@ -180,8 +180,8 @@ class AgentsSimulationTest {
             try {
                 question.ask(asked);
                 scheduler.note(what + ": accepted");
-            } catch (RequestRefused refused) {
-                scheduler.note(what + ": " + refused.getMessage());
+            } catch (RequestRefused e) {
+                scheduler.note(what + ": " + e.getMessage());
             }
             unanswered--;
         }
@@ -548,8 +548,8 @@ class AgentsSimulationTest {
         private static RolloutView rollout(KeyValue key) {
             try {
                 return VersionedJson.read(key.value(), Rollout.class, key.key()).view();
-            } catch (CoordinationException malformed) {
-                throw new IllegalStateException(malformed);
+            } catch (CoordinationException e) {
+                throw new IllegalStateException(e);
             }
         }
     }

@@ -91,10 +91,10 @@ class RestartLockSimulationTest {
                         scheduler.sleep(Duration.ofSeconds(3), "gets no answer");
                         record.clear(removed);
                     }
-                } catch (CoordinationException notNow) {
-                    scheduler.note("gives up this turn: " + notNow.getMessage());
-                } catch (InterruptedException stopped) {
-                    throw new IllegalStateException(stopped);
+                } catch (CoordinationException e) {
+                    scheduler.note("gives up this turn: " + e.getMessage());
+                } catch (InterruptedException e) {
+                    throw new IllegalStateException(e);
                 }
                 scheduler.sleep(Duration.ofSeconds(1), "rests");
             }

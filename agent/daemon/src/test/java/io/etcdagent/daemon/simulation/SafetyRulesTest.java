@@ -107,8 +107,8 @@ class SafetyRulesTest {
                     Simulation.AGENTS,
                     new Change(
                             "operation/RestartOperation",
-                            "return run.undo(reason);",
-                            "stop.leaveQueue(); return run.undo(reason);")),
+                            "return run.undo(e);",
+                            "stop.leaveQueue(); return run.undo(e);")),
             new Rule(
                     "between stop and start nothing is written",
                     Simulation.AGENTS,
@@ -118,9 +118,9 @@ class SafetyRulesTest {
                     Simulation.AGENTS,
                     new Change(
                             "operation/OperationRun",
-                            "catch (JournalException | CoordinationException failure) { throw NotStopped.failed("
-                                    + "failure.getMessage() + \"; \" + nothingDone()); }",
-                            "catch (JournalException | CoordinationException failure) {"
+                            "catch (JournalException | CoordinationException e) { throw NotStopped.failed("
+                                    + "e.getMessage() + \"; \" + nothingDone()); }",
+                            "catch (JournalException | CoordinationException e) {"
                                     + " log.warn(\"it is taken all the same\"); }")),
             new Rule(
                     "the stop is written down before the last look",
@@ -278,8 +278,8 @@ class SafetyRulesTest {
             for (int seed = 0; seed < MOST_SCHEDULES; seed++) {
                 try {
                     Scheduler.run(seed, Simulation.valueOf(simulation[0]).story());
-                } catch (Scheduler.Failure found) {
-                    String why = found.getMessage().lines().findFirst().orElse("");
+                } catch (Scheduler.Failure e) {
+                    String why = e.getMessage().lines().findFirst().orElse("");
                     System.out.println((seed + 1) + " schedules: " + why);
                     return;
                 }

@@ -202,10 +202,10 @@ final class Scheduler {
         LongStream seeds = LongStream.range(0, Integer.getInteger("simulation.runs", runs));
         try {
             quietly(() -> seeds.parallel().forEach(each -> run(each, story)));
-        } catch (Failure found) {
+        } catch (Failure e) {
             // Once more, with everything that the agents log.
-            run(found.seed, story);
-            throw found;
+            run(e.seed, story);
+            throw e;
         }
     }
 
@@ -224,8 +224,8 @@ final class Scheduler {
         Task first = new Task(new SimulatedTime(this, "story"), "", () -> {
             try {
                 story.tell(this);
-            } catch (Exception wrong) {
-                fail("the story failed: " + wrong, wrong);
+            } catch (Exception e) {
+                fail("the story failed: " + e, e);
             }
             // Threads that are still running end as if they had crashed.
             over = true;
@@ -240,9 +240,9 @@ final class Scheduler {
                 }
                 before = steps.get();
             }
-        } catch (InterruptedException stopped) {
+        } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
-            throw new IllegalStateException(stopped);
+            throw new IllegalStateException(e);
         }
         if (failure != null) {
             throw failure;
@@ -554,11 +554,11 @@ final class Scheduler {
                 if (!dead()) {
                     work.run();
                 }
-            } catch (Crashed end) {
+            } catch (Crashed e) {
                 // This is expected.
-            } catch (Throwable defect) {
+            } catch (Throwable e) {
                 if (!dead()) {
-                    fail(name + " ended by " + defect, defect);
+                    fail(name + " ended by " + e, e);
                 }
             }
             OF_THREAD.remove();

@@ -38,7 +38,7 @@ class SchedulerTest {
         for (long seed = 0; seed < 50; seed++) {
             try {
                 Scheduler.run(seed, race);
-            } catch (Scheduler.Failure failure) {
+            } catch (Scheduler.Failure e) {
                 found.add(seed);
             }
         }

@@ -108,8 +108,8 @@ final class SimulatedConnection implements EtcdConnection {
                 Optional<EtcdException> refusal = Optional.empty();
                 try {
                     done = Optional.of(deed.make());
-                } catch (Refused refused) {
-                    refusal = Optional.of(refused(refused));
+                } catch (Refused e) {
+                    refusal = Optional.of(refused(e));
                 }
                 scheduler.note(
                         member.host(),

@@ -115,12 +115,12 @@ class SimulatedEtcdTest {
     private static String answer(Operation operation, Subject subject) {
         try {
             return operation.at(subject);
-        } catch (EtcdException failure) {
+        } catch (EtcdException e) {
             // Both reject requests with etcd's own messages. Only for things that do not exist, there are several
             // messages.
-            return failure.kind() == EtcdException.Kind.NOT_FOUND
+            return e.kind() == EtcdException.Kind.NOT_FOUND
                     ? "not found"
-                    : failure.kind() + failure.getMessage().replaceFirst(".*etcdserver: ", " ");
+                    : e.kind() + e.getMessage().replaceFirst(".*etcdserver: ", " ");
         }
     }
 

@@ -26,8 +26,8 @@ final class SimulatedExecutor extends AbstractExecutorService {
         private void make() {
             try {
                 answer.complete(task.call());
-            } catch (Exception failure) {
-                answer.completeExceptionally(failure);
+            } catch (Exception e) {
+                answer.completeExceptionally(e);
             }
         }
     }

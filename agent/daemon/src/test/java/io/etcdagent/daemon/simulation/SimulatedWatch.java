@@ -69,8 +69,8 @@ final class SimulatedWatch implements Watch, Runnable {
         }
         try {
             etcd.add(this, member);
-        } catch (Refused refused) {
-            return String.valueOf(refused.getMessage());
+        } catch (Refused e) {
+            return String.valueOf(e.getMessage());
         }
         listener.started();
         while (true) {

@@ -66,8 +66,8 @@ class AtomicFileTest {
                 for (int round = 0; round < 20; round++) {
                     file().write(round % 2 == 0 ? b : a);
                 }
-            } catch (IOException failure) {
-                throw new AssertionError(failure);
+            } catch (IOException e) {
+                throw new AssertionError(e);
             }
         });
         Set<String> seen = new HashSet<>();

@@ -121,8 +121,8 @@ public final class SharedClusters implements ParameterResolver, AfterEachCallbac
             ofAll(context).remove(kind);
             try {
                 shared.close();
-            } catch (Exception failure) {
-                throw new IllegalStateException(failure);
+            } catch (Exception e) {
+                throw new IllegalStateException(e);
             }
         }
     }

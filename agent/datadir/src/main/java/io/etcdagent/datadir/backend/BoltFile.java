@@ -146,7 +146,7 @@ public final class BoltFile implements Closeable {
         for (int page = 0; page < 2; page++) {
             try {
                 valid.add(meta(page));
-            } catch (CorruptionException notThatOne) {
+            } catch (CorruptionException e) {
                 // BoltCheck reports what is wrong with it.
             }
         }
@@ -331,7 +331,7 @@ public final class BoltFile implements Closeable {
                 if (meta(1, offset, read(offset, META)).pageSize() == guess) {
                     return guess;
                 }
-            } catch (CorruptionException notThere) {
+            } catch (CorruptionException e) {
                 // Pages may be larger.
             }
         }

@@ -406,7 +406,7 @@ public final class KeyStore {
             if (last.isEmpty() || isRevision(last.get())) {
                 return Math.max(newest[0], last.map(KeyStore::bigEndian).orElse(0L));
             }
-        } catch (CorruptionException lost) {
+        } catch (CorruptionException e) {
             // The walk reports the damage.
         }
         walk("key", (key, value) -> newest[0] = Math.max(newest[0], mainRevision(key)));

@@ -148,8 +148,8 @@ final class Page {
     void visit(int index, BoltFile.EntryVisitor visitor) throws CorruptionException {
         try {
             visitor.entry(key(index), value(index));
-        } catch (IOException notAsEtcdWritesIt) {
-            throw corrupt(index, String.valueOf(notAsEtcdWritesIt.getMessage()));
+        } catch (IOException e) {
+            throw corrupt(index, String.valueOf(e.getMessage()));
         }
     }
 

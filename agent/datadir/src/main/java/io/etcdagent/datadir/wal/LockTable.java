@@ -58,7 +58,7 @@ public final class LockTable {
                     .filter(lock -> lock.group(3).equals(inode))
                     .anyMatch(lock ->
                             device.filter(other -> !other.equals(device(lock))).isEmpty()));
-        } catch (IOException | RuntimeException notSeen) {
+        } catch (IOException | RuntimeException e) {
             return Optional.empty();
         }
     }

@@ -140,8 +140,8 @@ public final class WalReader implements Closeable {
                     ended = true;
                 }
                 leave();
-            } catch (Broken broken) {
-                stop(broken);
+            } catch (Broken e) {
+                stop(e);
             }
         }
         return Optional.empty();
@@ -169,9 +169,9 @@ public final class WalReader implements Closeable {
         for (int attempt = 1; ; attempt++) {
             try {
                 return segment.next();
-            } catch (Broken broken) {
+            } catch (Broken e) {
                 if (!live || !ahead.isEmpty() || attempt == TRIES) {
-                    throw broken;
+                    throw e;
                 }
                 LockSupport.parkNanos(RETRY_PAUSE.toNanos());
                 setChecksum(sum);

@@ -225,7 +225,7 @@ public record WalSummary(
                         && goesOn
                         && stored != 0
                         && stored == (int) data.getChecksum().getValue();
-            } catch (InvalidProtocolBufferException cutOff) {
+            } catch (InvalidProtocolBufferException e) {
                 return false;
             }
         }
