@@ -15,10 +15,10 @@ import io.etcdagent.daemon.supervision.SystemdNotifier;
 import io.etcdagent.daemon.supervision.Watchdog;
 import io.etcdagent.daemon.time.SystemTime;
 import io.etcdagent.daemon.time.Time;
-import io.etcdagent.daemon.unit.BetweenSteps;
 import io.etcdagent.daemon.unit.EtcdUnit;
+import io.etcdagent.daemon.unit.Hooks;
 import io.etcdagent.daemon.unit.JoinSettings;
-import io.etcdagent.daemon.unit.SystemdBetweenSteps;
+import io.etcdagent.daemon.unit.SystemdHooks;
 import io.etcdagent.daemon.unit.SystemdUnit;
 import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.systemd.Systemctl;
@@ -81,14 +81,13 @@ class Platform {
     void initializeUnit(EtcdUnit unit, Journal journal, UnitHistory history) throws UnitException {}
 
     /** Returns the hooks that can run while etcd is stopped. */
-    BetweenSteps between(AgentConfig config, StateDirectory state) throws UnitException {
-        return new SystemdBetweenSteps("between", config.unit());
+    Hooks between(AgentConfig config, StateDirectory state) throws UnitException {
+        return new SystemdHooks("between", config.unit());
     }
 
     /** Returns the hooks that run after each backup. */
     BackupSteps backupSteps(AgentConfig config, StateDirectory state, Time time) throws UnitException {
-        return new BackupSteps(
-                SystemdBetweenSteps.directory("backup"), new SystemdBetweenSteps("backup", config.unit()), time);
+        return new BackupSteps(SystemdHooks.directory("backup"), new SystemdHooks("backup", config.unit()), time);
     }
 
     /** Returns the directories that are searched for etcd's binaries. */

@@ -154,13 +154,13 @@ public final class AgentWithFaultPoints {
         }
 
         @Override
-        public List<String> runLog(int lines) throws UnitException {
-            return real.runLog(lines);
+        public List<String> invocationLog(int lines) throws UnitException {
+            return real.invocationLog(lines);
         }
 
         @Override
-        public List<String> runLog(String invocation, int lines) throws UnitException {
-            return real.runLog(invocation, lines);
+        public List<String> invocationLog(String invocation, int lines) throws UnitException {
+            return real.invocationLog(invocation, lines);
         }
 
         @Override

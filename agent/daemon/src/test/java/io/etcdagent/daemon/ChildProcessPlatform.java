@@ -14,11 +14,11 @@ import io.etcdagent.daemon.preflight.HostPreflight;
 import io.etcdagent.daemon.preflight.Preflight;
 import io.etcdagent.daemon.storage.StateDirectory;
 import io.etcdagent.daemon.time.Time;
-import io.etcdagent.daemon.unit.BetweenSteps;
 import io.etcdagent.daemon.unit.ChildProcessUnit;
 import io.etcdagent.daemon.unit.DirectBetweenSteps;
 import io.etcdagent.daemon.unit.EnvironmentFile;
 import io.etcdagent.daemon.unit.EtcdUnit;
+import io.etcdagent.daemon.unit.Hooks;
 import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.daemon.unit.UnitState;
 import io.etcdagent.systemd.UnitName;
@@ -93,7 +93,7 @@ class ChildProcessPlatform extends Platform {
             return;
         }
         UnitState state = unit.state();
-        if (state.down()) {
+        if (state.isDown()) {
             log.info("Starting {}", unit.name());
             history.aboutToStart(state);
             try {
@@ -116,7 +116,7 @@ class ChildProcessPlatform extends Platform {
     }
 
     @Override
-    BetweenSteps between(AgentConfig config, StateDirectory state) throws UnitException {
+    Hooks between(AgentConfig config, StateDirectory state) throws UnitException {
         return new DirectBetweenSteps(directory.resolve("between.d"), state.path());
     }
 

@@ -2,9 +2,9 @@ package io.etcdagent.daemon.backup;
 
 import io.etcdagent.daemon.time.Deadline;
 import io.etcdagent.daemon.time.Time;
-import io.etcdagent.daemon.unit.BetweenSteps;
-import io.etcdagent.daemon.unit.BetweenSteps.Ended;
-import io.etcdagent.daemon.unit.BetweenSteps.Step;
+import io.etcdagent.daemon.unit.Hooks;
+import io.etcdagent.daemon.unit.Hooks.HookResult;
+import io.etcdagent.daemon.unit.Hooks.RunningHook;
 import io.etcdagent.daemon.unit.UnitException;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -40,7 +40,7 @@ public final class BackupSteps {
     private static final Duration END_WITHIN = Duration.ofSeconds(30);
 
     private final Path directory;
-    private final BetweenSteps steps;
+    private final Hooks steps;
     private final Time time;
 
     /** Whether there is a new backup since the steps were last listed. */
@@ -49,12 +49,12 @@ public final class BackupSteps {
     /** The steps that have not succeeded since then. */
     private List<String> due = new ArrayList<>();
 
-    private Optional<Step> running = Optional.empty();
+    private Optional<RunningHook> running = Optional.empty();
     private Deadline next;
     private volatile Optional<String> trouble = Optional.empty();
 
     /** @param directory the directory with the executables */
-    public BackupSteps(Path directory, BetweenSteps steps, Time time) {
+    public BackupSteps(Path directory, Hooks steps, Time time) {
         this.directory = directory;
         this.steps = steps;
         this.time = time;
@@ -68,18 +68,18 @@ public final class BackupSteps {
 
     /** Does what is due, and returns the time until the next call. */
     Duration goOn() {
-        String name = running.map(Step::name).orElse("");
+        String name = running.map(RunningHook::name).orElse("");
         try {
             if (running.isPresent()) {
-                Step step = running.get();
-                Optional<Ended> end = step.ended();
+                RunningHook step = running.get();
+                Optional<HookResult> end = step.result();
                 if (end.isEmpty()) {
                     return LOOK_AGAIN;
                 }
                 running = Optional.empty();
-                step.end(END_WITHIN);
+                step.stop(END_WITHIN);
                 if (!end.get().succeeded()) {
-                    throw new UnitException(end.get().words());
+                    throw new UnitException(end.get().message());
                 }
                 due.remove(name);
                 log.info("{} has succeeded", directory.resolve(name));
@@ -96,7 +96,7 @@ public final class BackupSteps {
                 return NOTHING_TO_DO;
             }
             name = due.get(0);
-            running = Optional.of(steps.begin(name));
+            running = Optional.of(steps.start(name));
             return LOOK_AGAIN;
         } catch (UnitException e) {
             String words = directory.resolve(name) + " failed, and is tried again every " + RETRY.toMinutes()

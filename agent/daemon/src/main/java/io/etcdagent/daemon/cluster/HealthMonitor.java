@@ -82,7 +82,7 @@ public final class HealthMonitor implements AutoCloseable {
 
         /** Whether the answer still holds because the same process runs, which saves a call of systemctl. */
         boolean stillHolds() {
-            return state.filter(UnitState::active).isPresent()
+            return state.filter(UnitState::isActive).isPresent()
                     && process.filter(ProcessHandle::isAlive).isPresent();
         }
     }

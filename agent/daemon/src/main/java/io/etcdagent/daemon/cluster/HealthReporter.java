@@ -271,13 +271,13 @@ public final class HealthReporter {
             return Optional.of("The state of " + node.unitName() + " could not be read: "
                     + check.unitFailure().orElse("no reason was given"));
         }
-        if (unit.active()) {
+        if (unit.isActive()) {
             return Optional.empty();
         }
-        String history = unit.history().isEmpty() ? "" : "; " + unit.history();
+        String history = unit.restartSummary().isEmpty() ? "" : "; " + unit.restartSummary();
 
-        return Optional.of(node.unitName() + " is " + unit.words() + ", result " + unit.result() + history + "; see: "
-                + node.manualCommands().log());
+        return Optional.of(node.unitName() + " is " + unit.describe() + ", result " + unit.result() + history
+                + "; see: " + node.manualCommands().log());
     }
 
     private List<String> localMemberProblems(ClusterView seen) {
@@ -317,7 +317,7 @@ public final class HealthReporter {
                         node.unitKind(),
                         state.activeState().wireName(),
                         state.subState(),
-                        state.invocation().orElse(null),
+                        state.invocationId().orElse(null),
                         state.since().map(Instant::toString).orElse(null),
                         state.mainPid(),
                         state.result()))

@@ -546,7 +546,7 @@ public final class RollbackDetector implements AutoCloseable {
     }
 
     private static Optional<String> invocation(HealthObservation check) {
-        return check.unit().flatMap(UnitState::invocation);
+        return check.unit().flatMap(UnitState::invocationId);
     }
 
     /** Compares how this run began with how far the member got before, and continues from there. */
@@ -587,14 +587,14 @@ public final class RollbackDetector implements AutoCloseable {
         }
         // Once the member has answered, or the run is over, etcd has logged everything that it logs at a start.
         boolean allSaid = previous.filter(check -> servedIn(present, check))
-                .filter(check -> check.unit().filter(UnitState::down).isPresent()
+                .filter(check -> check.unit().filter(UnitState::isDown).isPresent()
                         || check.cluster()
                                 .local()
                                 .flatMap(check.cluster()::status)
                                 .isPresent())
                 .isPresent();
         try {
-            return new Start(present, RaftStart.in(unit.runLog(present, LINES)), allSaid);
+            return new Start(present, RaftStart.in(unit.invocationLog(present, LINES)), allSaid);
         } catch (UnitException e) {
             log.debug("what {} logged at its start is not known: {}", unit.name(), e.getMessage());
             return before;

@@ -218,15 +218,15 @@ public final class UnitHistory {
         }
         try {
             String now = boot.id();
-            if (!state.down()) {
-                return state.invocation().map(run -> new Run(now, run, true));
+            if (!state.isDown()) {
+                return state.invocationId().map(run -> new Run(now, run, true));
             }
             // systemd forgets the invocation of a unit that is down and that nothing refers to.
             Optional<String> remembered = last.map(Stored::run)
                     .filter(before -> before.bootId().equals(now))
                     .map(Run::invocation);
             return Optional.of(
-                    new Run(now, state.invocation().or(() -> remembered).orElse(null), false));
+                    new Run(now, state.invocationId().or(() -> remembered).orElse(null), false));
         } catch (IOException e) {
             log.debug("The boot id cannot be read, so nothing is compared: {}", e.toString());
             return Optional.empty();

@@ -169,7 +169,7 @@ public final class Diagnostics implements Supplier<DiagnosisReport> {
             }
         }
         try {
-            run.addAll(unit.runLog(LINES));
+            run.addAll(unit.invocationLog(LINES));
             // A run that has ended speaks for itself.
             if (check.unit()
                     .filter(state -> startedAgain(state, check.at()))

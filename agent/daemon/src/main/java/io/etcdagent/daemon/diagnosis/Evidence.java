@@ -167,7 +167,7 @@ record Evidence(
 
     /** Most failures need this: while a member is healthy, no line of its log is a diagnosis. */
     Outcome notServing() {
-        if (check.unit().filter(state -> !state.active()).isPresent()) {
+        if (check.unit().filter(state -> !state.isActive()).isPresent()) {
             return Outcome.holds(unitWords());
         }
         Optional<Member> local = localMember();
@@ -370,8 +370,8 @@ record Evidence(
     String unitWords() {
         return node.unitName()
                 + check.unit()
-                        .map(state -> " is " + state.words() + ", result " + state.result()
-                                + (state.history().isEmpty() ? "" : "; " + state.history()))
+                        .map(state -> " is " + state.describe() + ", result " + state.result()
+                                + (state.restartSummary().isEmpty() ? "" : "; " + state.restartSummary()))
                         .orElseGet(() -> " is in a state that could not be read: "
                                 + check.unitFailure().orElse("no reason was given"))
                 + ".";
@@ -389,14 +389,14 @@ record Evidence(
     }
 
     Outcome unitKilled() {
-        return unit(state -> !state.active()
+        return unit(state -> !state.isActive()
                 && (state.result().equals("oom-kill") || (state.result().equals("signal") && state.exitStatus() == 9)));
     }
 
     /** The unit is down, and systemd reports this {@code Result} for it. */
     static Condition unitResult(String result) {
         return evidence ->
-                evidence.unit(state -> !state.active() && state.result().equals(result));
+                evidence.unit(state -> !state.isActive() && state.result().equals(result));
     }
 
     /** The state of the unit could not be read, for one of these reasons. */
@@ -421,7 +421,7 @@ record Evidence(
      */
     Outcome unitNotSetUp() {
         return Outcome.proof(check.unit()
-                .filter(state -> !state.active() && state.result().equals("exit-code"))
+                .filter(state -> !state.isActive() && state.result().equals("exit-code"))
                 .map(UnitState::exitStatus)
                 .filter(status -> status >= 200 && status < 250)
                 .map(status -> "systemd could not set up " + setting(status) + " of " + node.unitName() + " (status "

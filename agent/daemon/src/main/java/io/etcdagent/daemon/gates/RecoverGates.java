@@ -223,8 +223,8 @@ public final class RecoverGates {
             return closed(StopGates.unitUnread(seen), "Clear the gate unit-known first");
         }
         UnitState unit = seen.unit().get();
-        boolean starting = unit.activeState() == UnitState.ActiveState.ACTIVATING && !unit.endedByItself();
-        boolean running = unit.active() || starting;
+        boolean starting = unit.activeState() == UnitState.ActiveState.ACTIVATING && !unit.isAutoRestarting();
+        boolean running = unit.isActive() || starting;
         Optional<Liveness> liveness = others.own().map(seen.cluster()::liveness);
         if (liveness.equals(Optional.of(Liveness.ALIVE))) {
             return closed(
@@ -234,10 +234,10 @@ public final class RecoverGates {
         boolean keepsExiting = unit.restarts() > 0 && !liveness.equals(Optional.of(Liveness.UNKNOWN));
         return running && !keepsExiting
                 ? closed(
-                        label + " does not answer, but its etcd is running or starting (" + unit.words()
+                        label + " does not answer, but its etcd is running or starting (" + unit.describe()
                                 + "). It may only need time, or its peers.",
                         stopFirst)
-                : open(label + " is dead: it does not answer, and its unit is " + unit.words() + ".");
+                : open(label + " is dead: it does not answer, and its unit is " + unit.describe() + ".");
     }
 
     /**

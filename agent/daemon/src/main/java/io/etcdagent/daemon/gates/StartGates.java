@@ -101,7 +101,7 @@ public final class StartGates {
      * @param now a fresh check of the unit and the members
      */
     public List<GateView> check(HealthObservation now) {
-        if (leaderCommit.isEmpty() && now.unit().filter(UnitState::active).isPresent()) {
+        if (leaderCommit.isEmpty() && now.unit().filter(UnitState::isActive).isPresent()) {
             leaderCommit = now.cluster().leaderCommit();
         }
         List<GateView> results = new ArrayList<>();
@@ -177,9 +177,9 @@ public final class StartGates {
             return closed(StopGates.unitUnread(now), remedy);
         }
         UnitState unit = now.unit().get();
-        String history = unit.history().isEmpty() ? "." : "; " + unit.history() + ".";
-        String state = "The etcd unit is " + unit.words();
-        return unit.active()
+        String history = unit.restartSummary().isEmpty() ? "." : "; " + unit.restartSummary() + ".";
+        String state = "The etcd unit is " + unit.describe();
+        return unit.isActive()
                 ? open(state + history)
                 : closed(state + ", result " + unit.result() + ", exit status " + unit.exitStatus() + history, remedy);
     }
@@ -187,7 +187,7 @@ public final class StartGates {
     /** etcd runs in another invocation than the one that was stopped, so the restart really happened. */
     private Finding restarted(String stopped, HealthObservation now) {
         String remedy = "See what the unit did: " + manualCommands.status() + "; " + manualCommands.log();
-        Optional<String> run = now.unit().flatMap(UnitState::invocation);
+        Optional<String> run = now.unit().flatMap(UnitState::invocationId);
         if (run.isEmpty()) {
             return closed("The invocation ID of etcd is not known.", remedy);
         }

@@ -158,7 +158,7 @@ public final class StopGates {
         UnitState unit = seen.unit().get();
         return unit.activeState() == UnitState.ActiveState.UNKNOWN
                 ? closed("The etcd unit is in a state that this agent does not know (" + unit.subState() + ").", remedy)
-                : open("The etcd unit is " + unit.words() + ".");
+                : open("The etcd unit is " + unit.describe() + ".");
     }
 
     static String unitUnread(HealthObservation seen) {

@@ -134,7 +134,7 @@ public final class AgentMetrics {
                 page.put("etcd_agent_check_state", check.state() == state, check.id(), state.wireName());
             }
         }
-        page.put("etcd_agent_unit_active", seen.unit().map(UnitState::active).orElse(false));
+        page.put("etcd_agent_unit_active", seen.unit().map(UnitState::isActive).orElse(false));
         ClusterView cluster = seen.cluster();
         cluster.members().ifPresent(list -> members(page, list, cluster));
         for (Alarm alarm : cluster.alarms()) {

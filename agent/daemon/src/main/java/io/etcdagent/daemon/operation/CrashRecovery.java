@@ -9,7 +9,7 @@ import io.etcdagent.daemon.gates.Gate;
 import io.etcdagent.daemon.gates.StartGates;
 import io.etcdagent.daemon.time.Deadline;
 import io.etcdagent.daemon.time.Pulse;
-import io.etcdagent.daemon.unit.BetweenSteps;
+import io.etcdagent.daemon.unit.Hooks;
 import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.daemon.unit.UnitState;
 import io.etcdagent.protocol.GateView;
@@ -169,7 +169,7 @@ final class CrashRecovery {
             // A stop that is refused at the last moment leaves its record behind if there is no quorum, and the journal
             // may contain another operation by now.
             boolean carriedOut = disruption.get().phase() != Phase.STOP
-                    || unitNow().filter(UnitState::active).isEmpty();
+                    || unitNow().filter(UnitState::isActive).isEmpty();
             return carriedOut ? stayDown(disruption.get(), disruption.get().describe() + WAY_BACK) : bringBack(left);
         }
         if (left.running().isEmpty() && left.record().isEmpty()) {
@@ -219,7 +219,7 @@ final class CrashRecovery {
         String cause = entry.heldDown();
         // The operator may be in the middle of the repair, such as copying the data back, so a passing preflight is not
         // enough.
-        if (cause != null && unitNow().filter(unit -> !unit.down()).isEmpty()) {
+        if (cause != null && unitNow().filter(unit -> !unit.isDown()).isEmpty()) {
             return Optional.of(holdDown(member, cause));
         }
         try {
@@ -340,12 +340,12 @@ final class CrashRecovery {
 
     private boolean stillRuns(String name, boolean ofEarlierBoot) {
         try {
-            Optional<BetweenSteps.Step> step = deps.steps().left(name);
+            Optional<Hooks.RunningHook> step = deps.steps().findRunning(name);
             if (step.isEmpty()) {
                 return false;
             }
-            Optional<BetweenSteps.Ended> ended = ofEarlierBoot
-                    ? Optional.of(new BetweenSteps.Ended(false, "the host was rebooted"))
+            Optional<Hooks.HookResult> ended = ofEarlierBoot
+                    ? Optional.of(new Hooks.HookResult(false, "the host was rebooted"))
                     : RestartOperation.ended(step.get());
             if (ended.isEmpty() && stepDeadline.isEmpty()) {
                 log.info("the step {}, started before this agent was restarted, is still running", name);
@@ -362,10 +362,10 @@ final class CrashRecovery {
             log.info(
                     "the step {}, started before this agent was restarted: {}",
                     name,
-                    ended.map(BetweenSteps.Ended::words)
+                    ended.map(Hooks.HookResult::message)
                             .orElse("it is stopped because it took longer than "
                                     + deps.stepTimeout().toSeconds() + " s"));
-            step.get().end(RestartOperation.STEP_END_TIMEOUT);
+            step.get().stop(RestartOperation.STEP_END_TIMEOUT);
             return false;
         } catch (UnitException e) {
             // A single failed look proves nothing.
@@ -389,7 +389,8 @@ final class CrashRecovery {
             if (unit.isEmpty() || unit.get().activeState() == UnitState.ActiveState.DEACTIVATING) {
                 return new PendingWork.Unfinished("it is not known yet whether etcd was stopped");
             }
-            if (!unit.get().down() && unit.get().invocation().equals(Optional.ofNullable(stop.invocationBefore()))) {
+            if (!unit.get().isDown()
+                    && unit.get().invocationId().equals(Optional.ofNullable(stop.invocationBefore()))) {
                 if (!start("the stop of operation " + stop.operation() + " was not carried out")) {
                     return NOT_STARTED;
                 }
@@ -428,7 +429,7 @@ final class CrashRecovery {
 
     private PendingWork stayDown(Disruption stop, String words) {
         boolean runs = stop.kind() == OperationKind.STOP
-                && unitNow().filter(unit -> !unit.down()).isPresent();
+                && unitNow().filter(unit -> !unit.isDown()).isPresent();
         return new PendingWork.StoppedOnPurpose(
                 runs ? words + "; but etcd is running, because somebody else started it" : words);
     }
@@ -568,7 +569,7 @@ final class CrashRecovery {
                 && entry.between() == null
                 && entry.invocationBefore() != null
                 && unitNow()
-                        .flatMap(UnitState::invocation)
+                        .flatMap(UnitState::invocationId)
                         .filter(now -> !now.equals(entry.invocationBefore()))
                         .isPresent();
     }

@@ -15,8 +15,8 @@ import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.gates.ConfiguredMember;
 import io.etcdagent.daemon.preflight.PreflightReport;
 import io.etcdagent.daemon.time.Time;
-import io.etcdagent.daemon.unit.BetweenSteps;
 import io.etcdagent.daemon.unit.EtcdUnit;
+import io.etcdagent.daemon.unit.Hooks;
 import io.etcdagent.protocol.DiagnosisReport;
 import java.io.IOException;
 import java.net.URI;
@@ -43,7 +43,7 @@ import java.util.function.Supplier;
 public record Dependencies(
         EtcdUnit unit,
         Supplier<PreflightReport> preflight,
-        BetweenSteps steps,
+        Hooks steps,
         Boot boot,
         Supplier<HealthObservation> freshLook,
         RestartLock lock,

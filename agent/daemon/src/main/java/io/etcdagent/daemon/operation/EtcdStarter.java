@@ -20,7 +20,7 @@ record EtcdStarter(EtcdUnit unit, Supplier<PreflightReport> preflight, Journal j
     void start() throws UnitException, HarmfulStartException {
         PreflightReport report = check();
         // The start of an active unit starts nothing. It cancels a stop that systemd has not carried out yet.
-        if (!report.startBlockers().isEmpty() && !unit.state().active()) {
+        if (!report.startBlockers().isEmpty() && !unit.state().isActive()) {
             PreflightFinding worst = report.startBlockers().get(0);
             if (worst.severity() == Severity.UNKNOWN) {
                 throw new UnitException(worst.message());

@@ -63,7 +63,7 @@ public record GateCheck(Dependencies deps) {
             if (kind != OperationKind.RESTART) {
                 throw unsupported("only a restart runs a step between stop and start");
             }
-            Optional<String> obstacle = deps.steps().obstacle(step);
+            Optional<String> obstacle = deps.steps().blocker(step);
             if (obstacle.isPresent()) {
                 throw unsupported("the step " + step + " cannot be run, so nothing was stopped: " + obstacle.get());
             }
@@ -183,7 +183,7 @@ public record GateCheck(Dependencies deps) {
     List<GateView> beforeJoining(OperationRequest request, ClusterView rebuilt, FailureCause cause) {
         HealthObservation local = deps.freshLook().get();
         HealthObservation observation = new HealthObservation(rebuilt, local.unit(), local.unitFailure(), local.at());
-        if (local.unit().filter(unit -> !unit.down()).isPresent()) {
+        if (local.unit().filter(unit -> !unit.isDown()).isPresent()) {
             return List.of(
                     RecoverGates.stillInOldCluster(deps.unit().manualCommands().unit()));
         }
@@ -254,7 +254,7 @@ public record GateCheck(Dependencies deps) {
 
     private Optional<String> joinObstacle() {
         try {
-            return deps.unit().joinSettings().obstacle();
+            return deps.unit().joinSettings().blocker();
         } catch (UnitException e) {
             return Optional.of("its unit could not be checked: " + e.getMessage());
         }

@@ -62,7 +62,7 @@ public record JournalEntry(
         static final Baseline NONE = new Baseline(false, List.of(), 0);
 
         Baseline withUnit(UnitState unit) {
-            return new Baseline(unit.down(), members, commitIndex);
+            return new Baseline(unit.isDown(), members, commitIndex);
         }
 
         Baseline withCluster(ClusterView cluster) {

@@ -202,7 +202,7 @@ final class MemberReplacement {
     private void writeJoinSettings() throws Unfinished, InterruptedException {
         String initialCluster = situation().initialCluster();
         try {
-            deps.unit().joinSettings().put(initialCluster);
+            deps.unit().joinSettings().write(initialCluster);
         } catch (UnitException e) {
             throw new Unfinished("etcd could not be told how to join: " + e.getMessage());
         }

@@ -200,7 +200,7 @@ final class MemberStart {
         }
         boolean exited = observation
                 .unit()
-                .filter(unit -> unit.down() || unit.endedByItself() || (unit.restarts() > 1 && !unit.active()))
+                .filter(unit -> unit.isDown() || unit.isAutoRestarting() || (unit.restarts() > 1 && !unit.isActive()))
                 .isPresent();
         if (exited && failureDeadline.isEmpty()) {
             failureDeadline = Optional.of(deps.time().after(FAILURE_TIMEOUT));

@@ -321,7 +321,7 @@ final class OperationRun {
 
     /** Remembers which run of etcd is to be stopped; saved with the next phase. */
     void rememberInvocation() throws NotStopped {
-        entry = entry.before(unitState().invocation());
+        entry = entry.before(unitState().invocationId());
     }
 
     private UnitState unitState() throws NotStopped {

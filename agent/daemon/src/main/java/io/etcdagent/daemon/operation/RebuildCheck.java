@@ -173,7 +173,7 @@ public final class RebuildCheck {
                         .orElseGet(() -> cluster.members().isEmpty()
                                 && observation
                                         .unit()
-                                        .filter(unit -> !unit.down())
+                                        .filter(unit -> !unit.isDown())
                                         .isPresent()),
                 member.map(this::revision).orElse(0L),
                 status.map(MemberStatus::raftAppliedIndex).orElse(0L));

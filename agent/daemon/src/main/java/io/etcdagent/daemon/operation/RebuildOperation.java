@@ -196,7 +196,7 @@ final class RebuildOperation extends Operation {
     }
 
     private void requireNoStartSince(Manifest manifest) throws NotStopped, UnitException, IOException {
-        if (!deps.unit().state().down() || !restored.fingerprint().equals(manifest.oldFiles())) {
+        if (!deps.unit().state().isDown() || !restored.fingerprint().equals(manifest.oldFiles())) {
             throw NotStopped.failed("etcd has run since the new data was made, and may have accepted writes; "
                     + run.nothingDone() + "; see whether a rebuild is still needed: etcd-agentctl health");
         }

@@ -1,7 +1,7 @@
 package io.etcdagent.daemon.operation;
 
 import io.etcdagent.daemon.time.Deadline;
-import io.etcdagent.daemon.unit.BetweenSteps;
+import io.etcdagent.daemon.unit.Hooks;
 import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationState;
@@ -39,7 +39,7 @@ final class RestartOperation extends Operation {
     private Optional<Result> needless() {
         try {
             Optional<String> why =
-                    between.isEmpty() ? Optional.empty() : deps.steps().needless(between.get());
+                    between.isEmpty() ? Optional.empty() : deps.steps().skipReason(between.get());
             return why.map(words -> Result.of(OperationState.SUCCEEDED, words + "; " + run.nothingDone()));
         } catch (UnitException e) {
             return Optional.of(Result.of(OperationState.FAILED, e.getMessage() + "; " + run.nothingDone()));
@@ -88,28 +88,28 @@ final class RestartOperation extends Operation {
     private String runStep(String name) throws InterruptedException {
         run.goOn(Phase.HOOK, "running the step " + name);
         try {
-            BetweenSteps.Step step = deps.steps().begin(name);
+            Hooks.RunningHook step = deps.steps().start(name);
             // If this agent exits meanwhile, the step goes on: it may be what upgrades the agent.
-            BetweenSteps.Ended ended = awaitEnd(step);
-            step.end(STEP_END_TIMEOUT);
-            return ended.succeeded() ? "" : "the step " + name + " failed: " + ended.words();
+            Hooks.HookResult ended = awaitEnd(step);
+            step.stop(STEP_END_TIMEOUT);
+            return ended.succeeded() ? "" : "the step " + name + " failed: " + ended.message();
         } catch (UnitException e) {
             return "the step " + name + " did not finish: " + e.getMessage();
         }
     }
 
-    private BetweenSteps.Ended awaitEnd(BetweenSteps.Step step) throws InterruptedException {
+    private Hooks.HookResult awaitEnd(Hooks.RunningHook step) throws InterruptedException {
         Deadline deadline = deps.time().after(deps.stepTimeout());
         Duration pause = LOOK_AGAIN.dividedBy(16);
         while (true) {
             run.timerRenewal().renew();
-            Optional<BetweenSteps.Ended> ended = endOf(step);
+            Optional<Hooks.HookResult> ended = endOf(step);
             tellNewLines(step);
             if (ended.isPresent()) {
                 return ended.get();
             }
             if (deadline.passed()) {
-                return new BetweenSteps.Ended(
+                return new Hooks.HookResult(
                         false,
                         (OperationRequest.isRebootHook(step.name())
                                         ? "the host did not go down within "
@@ -127,12 +127,12 @@ final class RestartOperation extends Operation {
      * How a step of this boot ended; empty while it is running. A step that has ordered a reboot counts as running:
      * etcd must not be started, nor its record removed, just before the host goes down.
      */
-    static Optional<BetweenSteps.Ended> ended(BetweenSteps.Step step) throws UnitException {
-        return step.ended().filter(end -> !end.succeeded() || !OperationRequest.isRebootHook(step.name()));
+    static Optional<Hooks.HookResult> ended(Hooks.RunningHook step) throws UnitException {
+        return step.result().filter(end -> !end.succeeded() || !OperationRequest.isRebootHook(step.name()));
     }
 
     /** A failed look says nothing about the step, so it is repeated until the time is up. */
-    private static Optional<BetweenSteps.Ended> endOf(BetweenSteps.Step step) {
+    private static Optional<Hooks.HookResult> endOf(Hooks.RunningHook step) {
         try {
             return ended(step);
         } catch (UnitException e) {
@@ -142,9 +142,9 @@ final class RestartOperation extends Operation {
     }
 
     /** The output only informs people, so the step goes on if it cannot be read. */
-    private void tellNewLines(BetweenSteps.Step step) {
+    private void tellNewLines(Hooks.RunningHook step) {
         try {
-            for (String line : step.newLines()) {
+            for (String line : step.readNewLines()) {
                 if (linesTold < MOST_LINES_TOLD) {
                     run.say(step.name() + ": " + line);
                 } else if (linesTold == MOST_LINES_TOLD) {

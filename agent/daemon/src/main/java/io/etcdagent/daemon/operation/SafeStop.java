@@ -335,8 +335,9 @@ final class SafeStop {
         try {
             deps.starter().startOrFail();
             UnitState state = deps.unit().state();
-            return state.active()
-                    && state.invocation().equals(Optional.ofNullable(run.entry().invocationBefore()));
+            return state.isActive()
+                    && state.invocationId()
+                            .equals(Optional.ofNullable(run.entry().invocationBefore()));
         } catch (UnitException e) {
             log.warn("{}", e.getMessage());
             return false;

@@ -62,7 +62,7 @@ final class StartOperation extends Operation {
 
     private boolean isActive() {
         try {
-            return deps.unit().state().active();
+            return deps.unit().state().isActive();
         } catch (UnitException e) {
             return false;
         }

@@ -97,7 +97,7 @@ public final class HostPreflight implements Preflight {
             NextStart next = source.read();
             findings.addAll(checkUnit(next));
             findings.addAll(checkForceNewCluster(next));
-            findings.addAll(data.check(next, cluster, JoinSettings.isInPlace(joinFile)));
+            findings.addAll(data.check(next, cluster, JoinSettings.isConfigured(joinFile)));
             findings.addAll(checkNotRebuilt(next, cluster));
             if (next.isComplete()) {
                 findings.addAll(checkPeerUrls(next, cluster));

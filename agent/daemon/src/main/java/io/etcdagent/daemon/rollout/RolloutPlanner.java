@@ -379,7 +379,7 @@ public final class RolloutPlanner {
      * stopped there.
      */
     private GateView stepCanRun(String step) {
-        Optional<String> obstacle = deps.steps().obstacle(step);
+        Optional<String> obstacle = deps.steps().blocker(step);
         return gate(
                 STEP_CAN_RUN,
                 obstacle.isEmpty(),

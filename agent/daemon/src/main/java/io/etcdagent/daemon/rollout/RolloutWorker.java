@@ -446,7 +446,7 @@ final class RolloutWorker {
 
     private Optional<String> run() {
         try {
-            return deps.unit().state().invocation();
+            return deps.unit().state().invocationId();
         } catch (UnitException e) {
             return Optional.empty();
         }

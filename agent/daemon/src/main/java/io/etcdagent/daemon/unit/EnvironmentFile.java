@@ -19,18 +19,18 @@ import java.util.regex.Pattern;
  */
 public final class EnvironmentFile {
 
-    private static final Pattern NAME = Pattern.compile("[A-Za-z_][A-Za-z0-9_]*");
+    private static final Pattern NAME_PATTERN = Pattern.compile("[A-Za-z_][A-Za-z0-9_]*");
     private static final String ESCAPED_IN_DOUBLE_QUOTES = "\"\\`$";
     private static final String BLANKS = " \t";
     private static final String LINE_ENDS = "\r\n";
 
     private final Path file;
-    private final String text;
+    private final String content;
     private int position;
 
-    private EnvironmentFile(Path file, String text) {
+    private EnvironmentFile(Path file, String content) {
         this.file = file;
-        this.text = text;
+        this.content = content;
     }
 
     /**
@@ -40,7 +40,7 @@ public final class EnvironmentFile {
      */
     public static Map<String, String> read(Path file) throws IOException {
         try {
-            return new EnvironmentFile(file, Files.readString(file)).variables();
+            return new EnvironmentFile(file, Files.readString(file)).parse();
         } catch (CharacterCodingException e) {
             throw new IOException(file + " is not UTF-8", e);
         }
@@ -52,8 +52,8 @@ public final class EnvironmentFile {
      * @throws UnitException if a value has control characters or is not valid text: systemd would ignore the line, and
      *     etcd would start without it
      */
-    static String text(Map<String, String> variables) throws UnitException {
-        StringBuilder text = new StringBuilder();
+    static String format(Map<String, String> variables) throws UnitException {
+        StringBuilder format = new StringBuilder();
         for (Map.Entry<String, String> variable : variables.entrySet()) {
             String name = variable.getKey();
             String value = variable.getValue();
@@ -62,61 +62,61 @@ public final class EnvironmentFile {
                 throw new UnitException("the value for " + name + " has characters that are not allowed: "
                         + value.replaceAll("\\p{Cntrl}", "?"));
             }
-            text.append(name).append("=\"");
-            text.append(value.replaceAll("[\"\\\\`$]", "\\\\$0")).append("\"\n");
+            format.append(name).append("=\"");
+            format.append(value.replaceAll("[\"\\\\`$]", "\\\\$0")).append("\"\n");
         }
-        return text.toString();
+        return format.toString();
     }
 
-    private Map<String, String> variables() throws IOException {
-        Map<String, String> variables = new LinkedHashMap<>();
+    private Map<String, String> parse() throws IOException {
+        Map<String, String> parse = new LinkedHashMap<>();
         skip(BLANKS + LINE_ENDS);
-        while (position < text.length()) {
-            if (at("#;")) {
-                unquoted();
+        while (position < content.length()) {
+            if (isAtAnyOf("#;")) {
+                readUnquoted();
             } else {
                 int start = position;
-                while (!atLineEnd() && !at("=")) {
+                while (!isAtLineEnd() && !isAtAnyOf("=")) {
                     position++;
                 }
-                String name = text.substring(start, position).strip();
-                if (take('=')) {
-                    String value = value();
-                    if (NAME.matcher(name).matches()) {
-                        variables.put(name, value);
+                String name = content.substring(start, position).strip();
+                if (consume('=')) {
+                    String value = readValue();
+                    if (NAME_PATTERN.matcher(name).matches()) {
+                        parse.put(name, value);
                     }
                 }
             }
             skip(BLANKS + LINE_ENDS);
         }
-        return Collections.unmodifiableMap(variables);
+        return Collections.unmodifiableMap(parse);
     }
 
     /** A value: any number of quoted parts, followed by an unquoted rest. */
-    private String value() throws IOException {
+    private String readValue() throws IOException {
         StringBuilder value = new StringBuilder();
         skip(BLANKS);
-        while (!atLineEnd()) {
-            if (at("'\"")) {
-                quoted(value);
+        while (!isAtLineEnd()) {
+            if (isAtAnyOf("'\"")) {
+                readQuoted(value);
             } else {
-                return value.append(unquoted()).toString();
+                return value.append(readUnquoted()).toString();
             }
             skip(BLANKS);
         }
         return value.toString();
     }
 
-    private void quoted(StringBuilder value) throws IOException {
-        int opened = position;
-        char quote = text.charAt(position++);
-        while (!take(quote)) {
-            char c = nextInQuotes(opened);
+    private void readQuoted(StringBuilder value) throws IOException {
+        int quoteStart = position;
+        char quote = content.charAt(position++);
+        while (!consume(quote)) {
+            char c = nextInQuotes(quoteStart);
             if (quote == '\'' || c != '\\') {
                 value.append(c);
                 continue;
             }
-            char escaped = nextInQuotes(opened);
+            char escaped = nextInQuotes(quoteStart);
             if (ESCAPED_IN_DOUBLE_QUOTES.indexOf(escaped) >= 0) {
                 value.append(escaped);
             } else if (escaped != '\n') {
@@ -125,53 +125,53 @@ public final class EnvironmentFile {
         }
     }
 
-    private char nextInQuotes(int opened) throws IOException {
-        if (position >= text.length()) {
-            long line = text.substring(0, opened + 1).lines().count();
+    private char nextInQuotes(int quoteStart) throws IOException {
+        if (position >= content.length()) {
+            long line = content.substring(0, quoteStart + 1).lines().count();
             throw new IOException(file + ", line " + line + ": a quote is opened and never closed");
         }
-        return text.charAt(position++);
+        return content.charAt(position++);
     }
 
     /**
      * The unquoted rest of the line, and of the next line after a backslash. Blanks at the end are dropped unless
      * escaped.
      */
-    private String unquoted() {
+    private String readUnquoted() {
         StringBuilder value = new StringBuilder();
-        int kept = 0;
-        while (!atLineEnd()) {
-            char c = text.charAt(position++);
+        int trimmedLength = 0;
+        while (!isAtLineEnd()) {
+            char c = content.charAt(position++);
             if (c == '\\') {
-                if (!atLineEnd()) {
-                    value.append(text.charAt(position));
+                if (!isAtLineEnd()) {
+                    value.append(content.charAt(position));
                 }
                 position++;
-                kept = value.length();
+                trimmedLength = value.length();
             } else {
                 value.append(c);
-                kept = BLANKS.indexOf(c) >= 0 ? kept : value.length();
+                trimmedLength = BLANKS.indexOf(c) >= 0 ? trimmedLength : value.length();
             }
         }
-        return value.substring(0, kept);
+        return value.substring(0, trimmedLength);
     }
 
-    private boolean at(String characters) {
-        return position < text.length() && characters.indexOf(text.charAt(position)) >= 0;
+    private boolean isAtAnyOf(String characters) {
+        return position < content.length() && characters.indexOf(content.charAt(position)) >= 0;
     }
 
-    private boolean atLineEnd() {
-        return position >= text.length() || at(LINE_ENDS);
+    private boolean isAtLineEnd() {
+        return position >= content.length() || isAtAnyOf(LINE_ENDS);
     }
 
-    private boolean take(char c) {
-        boolean there = position < text.length() && text.charAt(position) == c;
-        position += there ? 1 : 0;
-        return there;
+    private boolean consume(char c) {
+        boolean matches = position < content.length() && content.charAt(position) == c;
+        position += matches ? 1 : 0;
+        return matches;
     }
 
     private void skip(String characters) {
-        while (at(characters)) {
+        while (isAtAnyOf(characters)) {
             position++;
         }
     }

@@ -24,7 +24,7 @@ public interface EtcdUnit {
      *
      * @throws UnitException also if a process is left after the deadline
      */
-    void stop(Duration deadline) throws UnitException;
+    void stop(Duration timeout) throws UnitException;
 
     /**
      * Asks for etcd to be started and returns at once: a member without a quorum may never get ready, so the caller
@@ -33,17 +33,17 @@ public interface EtcdUnit {
     void start() throws UnitException;
 
     /** The newest lines that etcd logged, oldest first; empty if there are none. */
-    List<String> logTail(int lines) throws UnitException;
+    List<String> logTail(int maxLines) throws UnitException;
 
     /** The newest lines of the newest run, oldest first; the run may have ended. */
-    List<String> runLog(int lines) throws UnitException;
+    List<String> invocationLog(int maxLines) throws UnitException;
 
     /**
      * The newest lines of one run, oldest first, and of no other run; empty if that run's log is not known.
      *
-     * @param invocation the id from {@link UnitState#invocation}
+     * @param invocationId the id from {@link UnitState#invocationId}
      */
-    List<String> runLog(String invocation, int lines) throws UnitException;
+    List<String> invocationLog(String invocationId, int maxLines) throws UnitException;
 
     /** The files that determine how etcd is started, as far as they are known: unit, settings and program. */
     default List<Path> settingsFiles() throws UnitException {

@@ -27,7 +27,7 @@ public final class JoinSettings {
     public interface UnitSettings {
 
         /** Why the unit's settings would keep etcd from using the file, for operators; empty if they would not. */
-        Optional<String> obstacle() throws UnitException;
+        Optional<String> blocker() throws UnitException;
     }
 
     private final AtomicFile file;
@@ -65,9 +65,9 @@ public final class JoinSettings {
      *
      * @throws UnitException if that is not known
      */
-    public Optional<String> obstacle() throws UnitException {
+    public Optional<String> blocker() throws UnitException {
         return Files.isRegularFile(file.path(), LinkOption.NOFOLLOW_LINKS) && Files.isWritable(file.path())
-                ? unit.obstacle()
+                ? unit.blocker()
                 : Optional.of(file.path()
                         + ", which tells etcd how to join, does not exist or cannot be written. Run as root:"
                         + " /usr/lib/etcd-agent/etcd-agent-adapt && systemctl restart etcd-agent");
@@ -79,12 +79,12 @@ public final class JoinSettings {
      *
      * @throws UnitException if they were not written completely, or if a name has control characters
      */
-    public void put(String initialCluster) throws UnitException {
-        Map<String, String> wanted = variables(initialCluster);
-        String text = EnvironmentFile.text(wanted);
+    public void write(String initialCluster) throws UnitException {
+        Map<String, String> expected = variables(initialCluster);
+        String text = EnvironmentFile.format(expected);
         try {
             file.overwrite(text);
-            if (!current().equals(wanted)) {
+            if (!readVariables().equals(expected)) {
                 throw new IOException("its content is not what was written");
             }
         } catch (IOException e) {
@@ -93,13 +93,13 @@ public final class JoinSettings {
     }
 
     /** Whether this file tells etcd to join at its next start. False if this user may not read it. */
-    public static boolean isInPlace(Path file) throws IOException {
+    public static boolean isConfigured(Path file) throws IOException {
         return Files.isReadable(file)
                 && "existing".equals(EnvironmentFile.read(file).get("ETCD_INITIAL_CLUSTER_STATE"));
     }
 
     /** The variables that etcd would get if it were started now. */
-    Map<String, String> current() throws IOException {
+    Map<String, String> readVariables() throws IOException {
         return Files.exists(file.path()) ? EnvironmentFile.read(file.path()) : Map.of();
     }
 

@@ -13,8 +13,8 @@ import java.util.List;
 public final class LogTail {
 
     private static final int BYTES_PER_LINE = 1 << 10;
-    private static final int FEWEST_BYTES = 64 << 10;
-    private static final int MOST_BYTES = 4 << 20;
+    private static final int MIN_BYTES = 64 << 10;
+    private static final int MAX_BYTES = 4 << 20;
 
     private LogTail() {}
 
@@ -22,20 +22,20 @@ public final class LogTail {
      * The newest lines, oldest first; none if there is no file. There are fewer than requested if they are longer than
      * 1 KiB on average, or than 4 MiB together.
      */
-    public static List<String> read(Path file, int lines) throws IOException {
+    public static List<String> read(Path file, int maxLines) throws IOException {
         try (FileChannel channel = FileChannel.open(file, StandardOpenOption.READ)) {
             long size = channel.size();
-            long wanted = Math.min(MOST_BYTES, Math.max(FEWEST_BYTES, (long) BYTES_PER_LINE * lines));
-            ByteBuffer tail = ByteBuffer.allocate((int) Math.min(size, wanted));
+            long readLimit = Math.min(MAX_BYTES, Math.max(MIN_BYTES, (long) BYTES_PER_LINE * maxLines));
+            ByteBuffer tail = ByteBuffer.allocate((int) Math.min(size, readLimit));
             while (tail.hasRemaining() && channel.read(tail, size - tail.remaining()) >= 0) {
                 // Read until the buffer is full, or the file was truncated meanwhile.
             }
-            List<String> all = new String(tail.array(), 0, tail.position(), StandardCharsets.UTF_8)
+            List<String> lines = new String(tail.array(), 0, tail.position(), StandardCharsets.UTF_8)
                     .lines()
                     .toList();
             // The text before the first line break may be the end of a longer line.
-            int whole = size > wanted && all.size() > 1 ? 1 : 0;
-            return List.copyOf(all.subList(Math.max(whole, all.size() - lines), all.size()));
+            int firstCompleteLine = size > readLimit && lines.size() > 1 ? 1 : 0;
+            return List.copyOf(lines.subList(Math.max(firstCompleteLine, lines.size() - maxLines), lines.size()));
         } catch (NoSuchFileException e) {
             return List.of();
         }

@@ -19,9 +19,9 @@ import java.util.Optional;
 record PendingReboot(Path root) {
 
     /** Why the host needs no reboot; empty if it needs one. */
-    Optional<String> needless() throws UnitException {
+    Optional<String> skipReason() throws UnitException {
         try {
-            return Files.exists(root.resolve("run/reboot-required")) || hasNewKernel() || runsOldKernel()
+            return Files.exists(root.resolve("run/reboot-required")) || hasNewKernel() || isKernelOutdated()
                     ? Optional.empty()
                     : Optional.of("this host needs no reboot: there is no /run/reboot-required, no kernel was installed"
                             + " in /boot since it booted, and needrestart, if installed, reports no newer kernel");
@@ -39,7 +39,7 @@ record PendingReboot(Path root) {
         if (Files.notExists(boot)) {
             return false;
         }
-        Instant booted = booted();
+        Instant bootTime = bootTime();
         try (DirectoryStream<Path> kernels = Files.newDirectoryStream(boot, "vmlinu*")) {
             for (Path kernel : kernels) {
                 if (Files.isSymbolicLink(kernel)) {
@@ -48,8 +48,8 @@ record PendingReboot(Path root) {
                 }
                 // The modification time would not do: for files from a package it is the time when the package was
                 // built.
-                FileTime installed = (FileTime) Files.getAttribute(kernel, "unix:ctime");
-                if (installed.toInstant().isAfter(booted)) {
+                FileTime installTime = (FileTime) Files.getAttribute(kernel, "unix:ctime");
+                if (installTime.toInstant().isAfter(bootTime)) {
                     return true;
                 }
             }
@@ -61,7 +61,7 @@ record PendingReboot(Path root) {
      * Whether needrestart(1) is installed and reports a newer kernel than the running one. Without {@code -k} it would
      * check only processes, because the agent is not root.
      */
-    private boolean runsOldKernel() throws IOException {
+    private boolean isKernelOutdated() throws IOException {
         Path needrestart = root.resolve("usr/sbin/needrestart");
         if (Files.notExists(needrestart)) {
             return false;
@@ -76,7 +76,7 @@ record PendingReboot(Path root) {
     }
 
     /** The time of the last boot, by the same clock as the times of files (proc_stat(5)). */
-    private Instant booted() throws IOException {
+    private Instant bootTime() throws IOException {
         return Files.readAllLines(root.resolve("proc/stat")).stream()
                 .filter(line -> line.startsWith("btime "))
                 .map(line -> Instant.ofEpochSecond(Long.parseLong(line.substring(6))))

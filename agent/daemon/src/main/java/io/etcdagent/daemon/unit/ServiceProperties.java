@@ -54,9 +54,9 @@ record ServiceProperties(UnitName unit, Map<String, String> values) {
         }
         for (String hierarchy : HIERARCHIES) {
             Path group = controlGroups.resolve(hierarchy).resolve(name.substring(1));
-            try (Stream<Path> below = Files.walk(group)) {
-                for (Path lists : (Iterable<Path>) below.filter(path -> path.endsWith("cgroup.procs"))::iterator) {
-                    if (!Files.readString(lists).isBlank()) {
+            try (Stream<Path> paths = Files.walk(group)) {
+                for (Path procsFile : (Iterable<Path>) paths.filter(path -> path.endsWith("cgroup.procs"))::iterator) {
+                    if (!Files.readString(procsFile).isBlank()) {
                         return true;
                     }
                 }

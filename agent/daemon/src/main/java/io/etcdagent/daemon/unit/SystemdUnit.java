@@ -25,7 +25,7 @@ import org.slf4j.LoggerFactory;
 public final class SystemdUnit implements EtcdUnit {
 
     private static final Logger log = LoggerFactory.getLogger(SystemdUnit.class);
-    private static final Duration ANSWER_WITHIN = Duration.ofSeconds(10);
+    private static final Duration COMMAND_TIMEOUT = Duration.ofSeconds(10);
 
     private static final List<String> PROPERTIES = List.of(
             "LoadState",
@@ -74,8 +74,8 @@ public final class SystemdUnit implements EtcdUnit {
                 unit,
                 timer,
                 joinSettings,
-                new Systemctl(ANSWER_WITHIN),
-                new Journalctl(ANSWER_WITHIN),
+                new Systemctl(COMMAND_TIMEOUT),
+                new Journalctl(COMMAND_TIMEOUT),
                 ServiceProperties.CONTROL_GROUPS);
     }
 
@@ -111,28 +111,28 @@ public final class SystemdUnit implements EtcdUnit {
      */
     @Override
     public UnitState state() throws UnitException {
-        ServiceProperties now = ServiceProperties.read(systemctl, unit, PROPERTIES);
-        requireLoaded(now.get("LoadState"));
-        String word = now.get("ActiveState");
-        ActiveState active = Stream.of(ActiveState.values())
-                .filter(known -> known.wireName().equals(word))
+        ServiceProperties properties = ServiceProperties.read(systemctl, unit, PROPERTIES);
+        requireLoaded(properties.get("LoadState"));
+        String reportedState = properties.get("ActiveState");
+        ActiveState activeState = Stream.of(ActiveState.values())
+                .filter(candidate -> candidate.wireName().equals(reportedState))
                 .findFirst()
                 .orElse(ActiveState.UNKNOWN);
-        boolean down = active == ActiveState.INACTIVE || active == ActiveState.FAILED;
-        boolean left = down && now.hasProcesses(controlGroups);
+        boolean down = activeState == ActiveState.INACTIVE || activeState == ActiveState.FAILED;
+        boolean hasLeftoverProcesses = down && properties.hasProcesses(controlGroups);
         return new UnitState(
-                left ? ActiveState.DEACTIVATING : active,
-                left ? "processes-left" : now.get("SubState"),
-                Optional.of(now.get("InvocationID")).filter(id -> !id.isEmpty()),
-                since(now),
-                number(now, "MainPID"),
-                now.get("Result"),
-                number(now, "ExecMainStatus"),
-                number(now, "NRestarts"));
+                hasLeftoverProcesses ? ActiveState.DEACTIVATING : activeState,
+                hasLeftoverProcesses ? "processes-left" : properties.get("SubState"),
+                Optional.of(properties.get("InvocationID")).filter(id -> !id.isEmpty()),
+                since(properties),
+                intProperty(properties, "MainPID"),
+                properties.get("Result"),
+                intProperty(properties, "ExecMainStatus"),
+                intProperty(properties, "NRestarts"));
     }
 
-    private void requireLoaded(String load) throws UnitException {
-        switch (load) {
+    private void requireLoaded(String loadState) throws UnitException {
+        switch (loadState) {
             case "loaded" -> {}
             case "not-found" ->
                 throw new UnitException(
@@ -146,35 +146,37 @@ public final class SystemdUnit implements EtcdUnit {
             default ->
                 throw new UnitException(
                         UnitException.Kind.LOAD_FAILED,
-                        "systemd could not load " + unit + " (" + load + "): 'systemctl status " + unit + "' says why");
+                        "systemd could not load " + unit + " (" + loadState + "): 'systemctl status " + unit
+                                + "' says why");
         }
     }
 
     /**
      * When the unit reached its state; empty if systemd has forgotten it, which can happen to a unit that does not run.
      */
-    private static Optional<Instant> since(ServiceProperties now) throws UnitException {
-        String time = now.get("StateChangeTimestamp");
+    private static Optional<Instant> since(ServiceProperties properties) throws UnitException {
+        String time = properties.get("StateChangeTimestamp");
         try {
             return time.isEmpty() || "n/a".equals(time)
                     ? Optional.empty()
                     : Optional.of(TIMESTAMP.parse(time, Instant::from));
         } catch (DateTimeParseException e) {
-            throw unreadable(now, "StateChangeTimestamp", e);
+            throw parseError(properties, "StateChangeTimestamp", e);
         }
     }
 
-    private static int number(ServiceProperties now, String name) throws UnitException {
+    private static int intProperty(ServiceProperties properties, String name) throws UnitException {
         try {
-            return Integer.parseInt(now.get(name));
+            return Integer.parseInt(properties.get(name));
         } catch (NumberFormatException e) {
-            throw unreadable(now, name, e);
+            throw parseError(properties, name, e);
         }
     }
 
-    private static UnitException unreadable(ServiceProperties now, String name, Exception cause) throws UnitException {
+    private static UnitException parseError(ServiceProperties properties, String name, Exception cause)
+            throws UnitException {
         return new UnitException(
-                "'systemctl show " + now.unit() + "' shows " + name + "=" + now.get(name)
+                "'systemctl show " + properties.unit() + "' shows " + name + "=" + properties.get(name)
                         + ", which this agent cannot read",
                 cause);
     }
@@ -186,24 +188,24 @@ public final class SystemdUnit implements EtcdUnit {
      * succeed although a process is left.
      */
     @Override
-    public void stop(Duration deadline) throws UnitException {
-        String said = "systemctl stop reported success";
+    public void stop(Duration timeout) throws UnitException {
+        String stopOutcome = "systemctl stop reported success";
         try {
-            systemctl.stop(unit, deadline);
+            systemctl.stop(unit, timeout);
         } catch (SystemdException e) {
-            said = String.valueOf(e.getMessage());
+            stopOutcome = String.valueOf(e.getMessage());
         }
         UnitState state = state();
-        if (!state.down()) {
+        if (!state.isDown()) {
             throw new UnitException(unit + " is not stopped but "
                     + state.activeState().wireName() + " (" + state.subState() + ", main PID "
-                    + state.mainPid() + "): " + said);
+                    + state.mainPid() + "): " + stopOutcome);
         }
     }
 
     @Override
     public void start() throws UnitException {
-        clearEarlierFailure();
+        resetIfFailed();
         try {
             systemctl.start(unit);
         } catch (SystemdException e) {
@@ -212,7 +214,7 @@ public final class SystemdUnit implements EtcdUnit {
     }
 
     /** Resets a failed unit. An error here is only logged, because the start may still succeed. */
-    private void clearEarlierFailure() {
+    private void resetIfFailed() {
         try {
             if (state().activeState() == ActiveState.FAILED) {
                 systemctl.resetFailed(unit);
@@ -223,18 +225,18 @@ public final class SystemdUnit implements EtcdUnit {
     }
 
     @Override
-    public List<String> logTail(int lines) throws UnitException {
+    public List<String> logTail(int maxLines) throws UnitException {
         try {
-            return journalctl.tail(unit, lines);
+            return journalctl.tail(unit, maxLines);
         } catch (SystemdException e) {
             throw new UnitException(e);
         }
     }
 
     @Override
-    public List<String> runLog(String invocation, int lines) throws UnitException {
+    public List<String> invocationLog(String invocationId, int maxLines) throws UnitException {
         try {
-            return journalctl.tailOfRun(invocation, lines);
+            return journalctl.tailOfRun(invocationId, maxLines);
         } catch (SystemdException e) {
             throw new UnitException(e);
         }
@@ -242,32 +244,32 @@ public final class SystemdUnit implements EtcdUnit {
 
     /** {@inheritDoc} Found by the run's id, so systemd's own messages about the unit are not included. */
     @Override
-    public List<String> runLog(int lines) throws UnitException {
+    public List<String> invocationLog(int maxLines) throws UnitException {
         UnitState state = state();
-        if (state.invocation().isEmpty()) {
+        if (state.invocationId().isEmpty()) {
             // systemd forgets the ID of a unit that was stopped. With Type=simple it only logs that it has started one.
-            List<String> tail = logTail(lines);
-            List<String> latest = sinceStart(tail, STARTING);
-            latest = latest.isEmpty() ? sinceStart(tail, STARTED) : latest;
+            List<String> tail = logTail(maxLines);
+            List<String> latest = linesSinceLastStart(tail, STARTING);
+            latest = latest.isEmpty() ? linesSinceLastStart(tail, STARTED) : latest;
             return latest.isEmpty() ? tail : latest;
         }
-        List<String> marked = runLog(state.invocation().get(), lines);
-        if (!state.down()) {
-            return marked;
+        List<String> taggedLines = invocationLog(state.invocationId().get(), maxLines);
+        if (!state.isDown()) {
+            return taggedLines;
         }
         // If a process ended at once, the journal may not know which run its lines belong to.
-        List<String> since = sinceStart(logTail(lines), STARTING);
-        return since.size() > marked.size() ? since : marked;
+        List<String> linesSinceStart = linesSinceLastStart(logTail(maxLines), STARTING);
+        return linesSinceStart.size() > taggedLines.size() ? linesSinceStart : taggedLines;
     }
 
     /**
      * The lines that the unit's programs wrote since systemd last started it; empty if systemd logs no start
      * (Type=simple).
      */
-    private List<String> sinceStart(List<String> tail, Pattern start) {
+    private List<String> linesSinceLastStart(List<String> tail, Pattern startPattern) {
         int from = tail.size();
         for (int i = 0; i < tail.size(); i++) {
-            if (start.matcher(tail.get(i)).matches()) {
+            if (startPattern.matcher(tail.get(i)).matches()) {
                 from = i;
             }
         }
@@ -299,7 +301,7 @@ public final class SystemdUnit implements EtcdUnit {
                 .filter(name -> name.startsWith("/"))
                 .map(Path::of)
                 .filter(Files::isRegularFile)
-                .filter(file -> !isOnlyInstalledByAgent(file))
+                .filter(file -> !isAgentScaffolding(file))
                 .toList();
     }
 
@@ -317,7 +319,7 @@ public final class SystemdUnit implements EtcdUnit {
     }
 
     /** The agent may be installed after etcd has failed. That changes nothing for etcd, and must not hide the cause. */
-    private static boolean isOnlyInstalledByAgent(Path file) {
+    private static boolean isAgentScaffolding(Path file) {
         return file.endsWith("etcd-agent.conf")
                 || (file.equals(JoinSettings.FILE) && file.toFile().length() == 0);
     }

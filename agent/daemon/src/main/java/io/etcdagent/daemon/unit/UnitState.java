@@ -9,7 +9,7 @@ import java.util.Optional;
  *
  * @param activeState systemd's ActiveState
  * @param subState systemd's more detailed state, for instance {@code running} or {@code auto-restart}
- * @param invocation the id of this run; each start gets a new one
+ * @param invocationId the id of this run; each start gets a new one
  * @param since when the unit reached its state, by the wall clock, for people to read
  * @param mainPid the main process, 0 if there is none
  * @param result systemd's Result: {@code success}, {@code exit-code}, {@code signal}, {@code timeout}, ...
@@ -19,7 +19,7 @@ import java.util.Optional;
 public record UnitState(
         ActiveState activeState,
         String subState,
-        Optional<String> invocation,
+        Optional<String> invocationId,
         Optional<Instant> since,
         long mainPid,
         String result,
@@ -39,11 +39,11 @@ public record UnitState(
     }
 
     /** The state as {@code systemctl status} shows it, for instance {@code active (running)}. */
-    public String words() {
+    public String describe() {
         return activeState.wireName() + " (" + subState + ")";
     }
 
-    public boolean active() {
+    public boolean isActive() {
         return activeState == ActiveState.ACTIVE;
     }
 
@@ -51,7 +51,7 @@ public record UnitState(
      * Whether etcd exited, and the supervisor is about to restart it. That counts as failed, whatever the exit status
      * is: an etcd that was removed from its cluster exits with 0, is restarted, and exits again, forever.
      */
-    public boolean endedByItself() {
+    public boolean isAutoRestarting() {
         return activeState == ActiveState.ACTIVATING && subState.startsWith("auto-restart");
     }
 
@@ -60,19 +60,19 @@ public record UnitState(
      *
      * <p>systemd does not count how often a unit ended, but how often it restarted it.
      */
-    public String history() {
-        String ended = result.equals("signal")
+    public String restartSummary() {
+        String lastExit = result.equals("signal")
                 ? "the last time by signal " + exitStatus
                 : "the last time with exit status " + exitStatus;
-        if (endedByItself() || (restarts > 0 && !active())) {
-            return "it keeps exiting, " + ended + " (result " + result + "), and was restarted " + restarts + " times"
-                    + (exitStatus == 0 ? "; an etcd that was removed from its cluster does that, too" : "");
+        if (isAutoRestarting() || (restarts > 0 && !isActive())) {
+            return "it keeps exiting, " + lastExit + " (result " + result + "), and was restarted " + restarts
+                    + " times" + (exitStatus == 0 ? "; an etcd that was removed from its cluster does that, too" : "");
         }
         return restarts > 0 ? "it has exited and been restarted " + restarts + " times since somebody started it" : "";
     }
 
     /** Whether certainly no process of etcd is running. */
-    public boolean down() {
+    public boolean isDown() {
         return activeState == ActiveState.INACTIVE || activeState == ActiveState.FAILED;
     }
 }

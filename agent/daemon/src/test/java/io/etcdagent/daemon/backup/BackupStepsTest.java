@@ -5,7 +5,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.testing.TestSteps;
 import io.etcdagent.daemon.testing.TestTime;
-import io.etcdagent.daemon.unit.BetweenSteps.Ended;
+import io.etcdagent.daemon.unit.Hooks.HookResult;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -18,7 +18,7 @@ import org.junit.jupiter.api.io.TempDir;
 
 class BackupStepsTest {
 
-    private static final Optional<Ended> SUCCESS = Optional.of(new Ended(true, "exit status 0"));
+    private static final Optional<HookResult> SUCCESS = Optional.of(new HookResult(true, "exit status 0"));
 
     @TempDir
     private Path directory;
@@ -81,7 +81,7 @@ class BackupStepsTest {
         executable("broken");
         executable("sound");
         BackupSteps steps = steps();
-        system.ends(Optional.of(new Ended(false, "exit status 3")));
+        system.ends(Optional.of(new HookResult(false, "exit status 3")));
         goOn(steps, 5);
         assertEquals(List.of("broken"), system.begun());
         assertTrue(steps.trouble().orElseThrow().contains("/broken failed"), steps.trouble()::toString);

@@ -71,7 +71,7 @@ class HealthMonitorTest {
                     "the node is healthy",
                     SOON,
                     () -> {
-                        assertTrue(monitor.fresh(SOON).unit().orElseThrow().active());
+                        assertTrue(monitor.fresh(SOON).unit().orElseThrow().isActive());
                         return monitor.report(OtherReasons.NONE).node().verdict();
                     },
                     Verdict.HEALTHY::equals);
@@ -248,7 +248,7 @@ class HealthMonitorTest {
             HealthObservation glance = monitor.freshGlance(SOON);
 
             assertEquals(before, asked.get());
-            assertTrue(glance.unit().orElseThrow().active());
+            assertTrue(glance.unit().orElseThrow().isActive());
             assertEquals(glance, monitor.latestFull());
 
             HealthObservation decisive = monitor.fresh(SOON);

@@ -101,7 +101,7 @@ final class ProvokedDiagnosisTest {
                 outcome.prints().matcher(member.printed()).find(),
                 () -> "etcd did not print " + outcome.prints() + ", but:\n" + member.printed());
         if (outcome.exits().isEmpty()) {
-            assertTrue(state.active(), () -> "etcd does not run on: " + state);
+            assertTrue(state.isActive(), () -> "etcd does not run on: " + state);
         } else {
             assertTrue(
                     outcome.exits().contains(state.exitStatus()),

@@ -22,7 +22,7 @@ import io.etcdagent.daemon.testing.TestSteps;
 import io.etcdagent.daemon.testing.TestTime;
 import io.etcdagent.daemon.time.Pulse;
 import io.etcdagent.daemon.time.Time;
-import io.etcdagent.daemon.unit.BetweenSteps.Ended;
+import io.etcdagent.daemon.unit.Hooks.HookResult;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.Phase;
@@ -323,7 +323,7 @@ class CrashRecoveryTest {
     @Test
     void etcdIsNotStartedIntoAStepThatCannotBeSeenNowAndThen() throws Exception {
         journal.entry = Optional.of(left(OperationKind.RESTART, Phase.HOOK, "run-1", "reseed"));
-        steps.begin("reseed");
+        steps.start("reseed");
         CrashRecovery crashRecovery = crashRecovery();
 
         for (boolean seen : List.of(false, true, false)) {
@@ -339,8 +339,8 @@ class CrashRecoveryTest {
     @Test
     void etcdIsNotStartedWhileAnOrderedRebootIsYetToCome() throws Exception {
         journal.entry = Optional.of(left(OperationKind.RESTART, Phase.HOOK, "run-1", "reboot"));
-        steps.begin("reboot");
-        steps.ends(Optional.of(new Ended(true, "exit status 0")));
+        steps.start("reboot");
+        steps.ends(Optional.of(new HookResult(true, "exit status 0")));
 
         assertInstanceOf(PendingWork.Unfinished.class, pass(crashRecovery()));
 

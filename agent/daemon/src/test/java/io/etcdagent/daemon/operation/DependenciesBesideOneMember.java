@@ -18,8 +18,8 @@ import io.etcdagent.daemon.testing.SampleCluster;
 import io.etcdagent.daemon.testing.TestSteps;
 import io.etcdagent.daemon.testing.TestUnit;
 import io.etcdagent.daemon.time.Time;
-import io.etcdagent.daemon.unit.BetweenSteps;
 import io.etcdagent.daemon.unit.EtcdUnit;
+import io.etcdagent.daemon.unit.Hooks;
 import io.etcdagent.protocol.DiagnosisReport;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
@@ -105,14 +105,14 @@ record DependenciesBesideOneMember(EtcdConnections connections, URI endpoint, Du
         return with(unit, new TestSteps(), look, journal, time);
     }
 
-    Dependencies with(EtcdUnit unit, BetweenSteps steps, Supplier<HealthObservation> look, Journal journal, Time time) {
+    Dependencies with(EtcdUnit unit, Hooks steps, Supplier<HealthObservation> look, Journal journal, Time time) {
         return with(unit, steps, look, journal, time, Optional.empty());
     }
 
     /** @param configured the member according to etcd's settings; empty if they are not known */
     Dependencies with(
             EtcdUnit unit,
-            BetweenSteps steps,
+            Hooks steps,
             Supplier<HealthObservation> look,
             Journal journal,
             Time time,

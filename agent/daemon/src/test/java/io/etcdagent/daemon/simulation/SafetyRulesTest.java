@@ -143,7 +143,7 @@ class SafetyRulesTest {
                     new Change(
                             "operation/CrashRecovery",
                             "deps.starter().start(); if (cause != null)",
-                            "if (!deps.unit().state().active()) { deps.starter().start(); } if (cause != null)")),
+                            "if (!deps.unit().state().isActive()) { deps.starter().start(); } if (cause != null)")),
             new Rule(
                     "a member is back although there is no space",
                     Simulation.RARE_TROUBLE,

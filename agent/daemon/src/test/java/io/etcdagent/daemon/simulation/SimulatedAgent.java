@@ -36,7 +36,7 @@ import io.etcdagent.daemon.rollout.EndedRollouts;
 import io.etcdagent.daemon.rollout.RolloutStore;
 import io.etcdagent.daemon.rollout.Rollouts;
 import io.etcdagent.daemon.time.Time;
-import io.etcdagent.daemon.unit.BetweenSteps;
+import io.etcdagent.daemon.unit.Hooks;
 import io.etcdagent.datadir.wal.LockTable;
 import io.etcdagent.protocol.AgentsView.AgentView;
 import java.net.URI;
@@ -74,7 +74,7 @@ final class SimulatedAgent {
     private final URI endpoint;
     private final URI peerUrl;
     private final EtcdConnections connections;
-    private final BetweenSteps steps;
+    private final Hooks steps;
     private final EtcdFailover etcd;
     private final HealthMonitor health;
     private final SharedState shared;
@@ -108,7 +108,7 @@ final class SimulatedAgent {
             URI endpoint,
             SimulatedEtcd etcd,
             SimulatedUnit unit,
-            BetweenSteps steps,
+            Hooks steps,
             UnitHistory.Boot boot,
             SimulatedDisk disk,
             MemberCache memberCache) {

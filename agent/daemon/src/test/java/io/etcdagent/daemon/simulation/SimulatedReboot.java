@@ -1,6 +1,6 @@
 package io.etcdagent.daemon.simulation;
 
-import io.etcdagent.daemon.unit.BetweenSteps;
+import io.etcdagent.daemon.unit.Hooks;
 import io.etcdagent.protocol.OperationRequest;
 import java.time.Duration;
 import java.util.List;
@@ -8,7 +8,7 @@ import java.util.Optional;
 import java.util.function.BooleanSupplier;
 
 /** The operator's only step on a simulated host: some time after it has begun, the host goes down. */
-final class SimulatedReboot implements BetweenSteps, BetweenSteps.Step {
+final class SimulatedReboot implements Hooks, Hooks.RunningHook {
 
     private final Scheduler scheduler;
     private final BooleanSupplier etcdIsStopped;
@@ -33,12 +33,12 @@ final class SimulatedReboot implements BetweenSteps, BetweenSteps.Step {
     }
 
     @Override
-    public Optional<String> obstacle(String name) {
+    public Optional<String> blocker(String name) {
         return Optional.empty();
     }
 
     @Override
-    public Step begin(String name) {
+    public RunningHook start(String name) {
         scheduler.handOver("orders a reboot");
         int ordered = boot;
         begunIn = ordered;
@@ -56,7 +56,7 @@ final class SimulatedReboot implements BetweenSteps, BetweenSteps.Step {
     }
 
     @Override
-    public Optional<Step> left(String name) {
+    public Optional<RunningHook> findRunning(String name) {
         return begunIn == 0 ? Optional.empty() : Optional.of(this);
     }
 
@@ -66,18 +66,18 @@ final class SimulatedReboot implements BetweenSteps, BetweenSteps.Step {
     }
 
     @Override
-    public List<String> newLines() {
+    public List<String> readNewLines() {
         return List.of();
     }
 
     /** The reboot was accepted. After a boot, systemd knows nothing about earlier steps. */
     @Override
-    public Optional<Ended> ended() {
-        return Optional.of(new Ended(begunIn == boot, "as systemd has it"));
+    public Optional<HookResult> result() {
+        return Optional.of(new HookResult(begunIn == boot, "as systemd has it"));
     }
 
     @Override
-    public void end(Duration deadline) {
+    public void stop(Duration deadline) {
         begunIn = 0;
     }
 }

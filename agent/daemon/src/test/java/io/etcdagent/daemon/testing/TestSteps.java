@@ -1,6 +1,6 @@
 package io.etcdagent.daemon.testing;
 
-import io.etcdagent.daemon.unit.BetweenSteps;
+import io.etcdagent.daemon.unit.Hooks;
 import io.etcdagent.daemon.unit.UnitException;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -8,10 +8,10 @@ import java.util.List;
 import java.util.Optional;
 
 /** Steps that do nothing. The test decides when and how the last one ends. */
-public final class TestSteps implements BetweenSteps, BetweenSteps.Step {
+public final class TestSteps implements Hooks, Hooks.RunningHook {
 
     private final List<String> begun = new ArrayList<>();
-    private Optional<Ended> end = Optional.empty();
+    private Optional<HookResult> end = Optional.empty();
     private boolean seen = true;
 
     /** All steps that were begun, in order. */
@@ -20,7 +20,7 @@ public final class TestSteps implements BetweenSteps, BetweenSteps.Step {
     }
 
     /** How the step ends; empty while it is running. */
-    public void ends(Optional<Ended> how) {
+    public void ends(Optional<HookResult> how) {
         end = how;
     }
 
@@ -30,18 +30,18 @@ public final class TestSteps implements BetweenSteps, BetweenSteps.Step {
     }
 
     @Override
-    public Optional<String> obstacle(String name) {
+    public Optional<String> blocker(String name) {
         return Optional.empty();
     }
 
     @Override
-    public Step begin(String name) {
+    public RunningHook start(String name) {
         begun.add(name);
         return this;
     }
 
     @Override
-    public Optional<Step> left(String name) throws UnitException {
+    public Optional<RunningHook> findRunning(String name) throws UnitException {
         if (!seen) {
             throw new UnitException("the supervisor does not answer");
         }
@@ -54,15 +54,15 @@ public final class TestSteps implements BetweenSteps, BetweenSteps.Step {
     }
 
     @Override
-    public List<String> newLines() {
+    public List<String> readNewLines() {
         return List.of();
     }
 
     @Override
-    public Optional<Ended> ended() {
+    public Optional<HookResult> result() {
         return end;
     }
 
     @Override
-    public void end(Duration deadline) {}
+    public void stop(Duration deadline) {}
 }

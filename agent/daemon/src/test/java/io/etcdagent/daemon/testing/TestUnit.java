@@ -78,12 +78,12 @@ public class TestUnit implements EtcdUnit {
     }
 
     @Override
-    public List<String> runLog(String invocation, int lines) {
+    public List<String> invocationLog(String invocation, int lines) {
         return log.apply(invocation);
     }
 
     @Override
-    public List<String> runLog(int lines) {
+    public List<String> invocationLog(int lines) {
         return List.of();
     }
 

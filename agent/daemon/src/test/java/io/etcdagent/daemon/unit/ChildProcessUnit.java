@@ -187,7 +187,7 @@ public final class ChildProcessUnit implements EtcdUnit {
             throw new IOException("there is no program " + binary);
         }
         Map<String, String> variables = new HashMap<>(environment);
-        variables.putAll(joinSettings.current());
+        variables.putAll(joinSettings.readVariables());
         noteStart();
         return processes.start(binary, stateDirectory, variables, logFile);
     }
@@ -211,7 +211,7 @@ public final class ChildProcessUnit implements EtcdUnit {
     }
 
     @Override
-    public List<String> runLog(int lines) throws UnitException {
+    public List<String> invocationLog(int lines) throws UnitException {
         List<String> tail = logTail(lines);
         int begin = tail.size();
         while (begin > 0 && !tail.get(begin - 1).startsWith(RUN_BEGINS)) {
@@ -225,11 +225,11 @@ public final class ChildProcessUnit implements EtcdUnit {
      * started it.
      */
     @Override
-    public List<String> runLog(String invocation, int lines) throws UnitException {
+    public List<String> invocationLog(String invocation, int lines) throws UnitException {
         boolean own = run.filter(
                         newest -> newest.child().isPresent() && newest.id().equals(invocation))
                 .isPresent();
-        return own ? runLog(lines) : List.of();
+        return own ? invocationLog(lines) : List.of();
     }
 
     @Override

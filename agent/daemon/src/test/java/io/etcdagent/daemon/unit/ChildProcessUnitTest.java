@@ -51,13 +51,13 @@ class ChildProcessUnitTest {
         ChildProcessUnit unit = program.unit();
         unit.stop(AMPLE);
         assertEquals(ActiveState.INACTIVE, unit.state().activeState());
-        assertEquals(Optional.empty(), unit.state().invocation());
+        assertEquals(Optional.empty(), unit.state().invocationId());
 
         unit.start();
         program.awaitRunning();
         UnitState first = unit.state();
-        assertTrue(first.active());
-        assertEquals(Optional.of(program.processes().get(0).id()), first.invocation());
+        assertTrue(first.isActive());
+        assertEquals(Optional.of(program.processes().get(0).id()), first.invocationId());
         assertEquals("success", first.result());
         assertTrue(first.since().isPresent());
         unit.start();
@@ -65,18 +65,18 @@ class ChildProcessUnitTest {
         assertEquals(1, program.processes().size());
         unit.stop(AMPLE);
         assertStopped(unit);
-        List<String> logged = unit.runLog(100_000);
+        List<String> logged = unit.invocationLog(100_000);
 
         unit.start();
         program.awaitRunning();
-        assertTrue(unit.state().active());
-        assertNotEquals(first.invocation(), unit.state().invocation());
+        assertTrue(unit.state().isActive());
+        assertNotEquals(first.invocationId(), unit.state().invocationId());
         ChildProcessUnit ofAnotherAgent = program.unit();
         ofAnotherAgent.stop(AMPLE);
         assertStopped(ofAnotherAgent);
 
         assertFalse(logged.isEmpty() || logged.contains("an earlier run"), logged::toString);
-        assertFalse(unit.runLog(100_000).containsAll(logged));
+        assertFalse(unit.invocationLog(100_000).containsAll(logged));
         assertEquals("an earlier run", unit.logTail(100_000).get(0));
         assertTrue(unit.logTail(100_000).containsAll(logged));
         assertEquals(3, unit.logTail(3).size());
@@ -106,7 +106,7 @@ class ChildProcessUnitTest {
 
         unit.start();
         program.awaitRunning();
-        assertTrue(unit.state().active());
+        assertTrue(unit.state().isActive());
         unit.stop(AMPLE);
     }
 
@@ -131,7 +131,7 @@ class ChildProcessUnitTest {
         ChildProcessUnit unit = program.unit();
         unit.start();
         program.awaitRunning();
-        Optional<String> before = unit.state().invocation();
+        Optional<String> before = unit.state().invocationId();
 
         Thread.currentThread().interrupt();
         assertThrows(UnitException.class, () -> unit.stop(AMPLE));
@@ -139,8 +139,8 @@ class ChildProcessUnitTest {
         assertEquals(ActiveState.DEACTIVATING, unit.state().activeState());
 
         unit.start();
-        assertTrue(unit.state().active());
-        assertNotEquals(before, unit.state().invocation());
+        assertTrue(unit.state().isActive());
+        assertNotEquals(before, unit.state().invocationId());
         unit.stop(AMPLE);
     }
 
@@ -199,7 +199,7 @@ class ChildProcessUnitTest {
 
     @Test
     void joinSettingsApplyToEveryStartUntilTheyAreCleared() throws Exception {
-        program.unit().joinSettings().put("one=http://join.invalid:1");
+        program.unit().joinSettings().write("one=http://join.invalid:1");
         program.unit().start();
         program.awaitRunning();
 
@@ -223,16 +223,16 @@ class ChildProcessUnitTest {
 
     @Test
     void configFileIsAnObstacleToAJoin() throws Exception {
-        assertEquals(Optional.empty(), program.unit().joinSettings().obstacle());
+        assertEquals(Optional.empty(), program.unit().joinSettings().blocker());
 
         program.set("ETCD_CONFIG_FILE", "/etc/etcd.yml");
 
-        String said = program.unit().joinSettings().obstacle().orElseThrow();
+        String said = program.unit().joinSettings().blocker().orElseThrow();
         assertTrue(said.contains("/etc/etcd.yml (ETCD_CONFIG_FILE)"), said);
     }
 
     private static UnitState awaitDown(ChildProcessUnit unit) {
-        return Await.until("etcd is down", AMPLE, unit::state, UnitState::down);
+        return Await.until("etcd is down", AMPLE, unit::state, UnitState::isDown);
     }
 
     private static void kill(String signal, long pid) throws Exception {

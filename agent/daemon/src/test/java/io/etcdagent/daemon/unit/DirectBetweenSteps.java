@@ -17,12 +17,12 @@ import java.util.Set;
  * Runs steps as child processes of the agent and as its user, for machines without systemd. Do not use this in an agent
  * that is a systemd service: when the service is stopped, systemd ends all processes of its control group.
  */
-public final class DirectBetweenSteps implements BetweenSteps {
+public final class DirectBetweenSteps implements Hooks {
 
     /** The most that one call reads from the output. */
     private static final int MOST_BYTES = 64 << 10;
 
-    private final StepFiles files;
+    private final HookDirectory files;
     private final DetachedProcesses processes;
     private final Path output;
 
@@ -34,7 +34,7 @@ public final class DirectBetweenSteps implements BetweenSteps {
         try {
             Path state = Files.createDirectories(stateDirectory).toRealPath();
             int agent = ReadAccess.ownUid();
-            this.files = new StepFiles(directory.toAbsolutePath(), agent == 0 ? Set.of(0) : Set.of(0, agent));
+            this.files = new HookDirectory(directory.toAbsolutePath(), agent == 0 ? Set.of(0) : Set.of(0, agent));
             this.processes = new DetachedProcesses("the step", "STEP_BY_ETCD_AGENT_IN", state);
             this.output = state.resolve("between.output");
         } catch (IOException e) {
@@ -43,13 +43,13 @@ public final class DirectBetweenSteps implements BetweenSteps {
     }
 
     @Override
-    public Optional<String> obstacle(String name) {
-        return files.obstacle(name);
+    public Optional<String> blocker(String name) {
+        return files.blocker(name);
     }
 
     @Override
-    public Step begin(String name) throws UnitException {
-        Optional<String> obstacle = obstacle(name);
+    public RunningHook start(String name) throws UnitException {
+        Optional<String> obstacle = blocker(name);
         if (obstacle.isPresent()) {
             throw new UnitException(obstacle.get());
         }
@@ -69,12 +69,12 @@ public final class DirectBetweenSteps implements BetweenSteps {
 
     /** {@inheritDoc} A step that has ended is not found: only the process that started it knows its result. */
     @Override
-    public Optional<Step> left(String name) throws UnitException {
-        Step step = new DirectStep(name, Optional.empty());
-        return step.ended().isPresent() ? Optional.empty() : Optional.of(step);
+    public Optional<RunningHook> findRunning(String name) throws UnitException {
+        RunningHook step = new DirectStep(name, Optional.empty());
+        return step.result().isPresent() ? Optional.empty() : Optional.of(step);
     }
 
-    private final class DirectStep implements Step {
+    private final class DirectStep implements RunningHook {
 
         private final String name;
         private final Optional<Found> child;
@@ -93,8 +93,8 @@ public final class DirectBetweenSteps implements BetweenSteps {
 
         /** {@inheritDoc} An incomplete line is held back until the rest of it comes, or the step has ended. */
         @Override
-        public List<String> newLines() throws UnitException {
-            boolean complete = ended().isPresent();
+        public List<String> readNewLines() throws UnitException {
+            boolean complete = result().isPresent();
             try (RandomAccessFile file = new RandomAccessFile(output.toFile(), "r")) {
                 file.seek(position);
                 byte[] bytes = new byte[MOST_BYTES];
@@ -108,7 +108,7 @@ public final class DirectBetweenSteps implements BetweenSteps {
                 position += told;
                 return new String(bytes, 0, told, StandardCharsets.UTF_8)
                         .lines()
-                        .map(BetweenSteps::printable)
+                        .map(Hooks::sanitize)
                         .toList();
             } catch (IOException e) {
                 throw new UnitException(
@@ -117,7 +117,7 @@ public final class DirectBetweenSteps implements BetweenSteps {
         }
 
         @Override
-        public Optional<Ended> ended() throws UnitException {
+        public Optional<HookResult> result() throws UnitException {
             try {
                 if (child.isPresent()
                         ? child.get().runs()
@@ -130,16 +130,16 @@ public final class DirectBetweenSteps implements BetweenSteps {
             }
             int exit = child.flatMap(Found::exitStatus).orElse(-1);
             if (exit == 0) {
-                return Optional.of(new Ended(true, "exit status 0"));
+                return Optional.of(new HookResult(true, "exit status 0"));
             }
             String words = exit < 0
                     ? "exit status unknown, because the agent was restarted meanwhile"
                     : "exit status " + exit + (exit > 128 ? ", for a process ended by signal " + (exit - 128) : "");
-            return Optional.of(new Ended(false, words + " (output: " + output + ")"));
+            return Optional.of(new HookResult(false, words + " (output: " + output + ")"));
         }
 
         @Override
-        public void end(Duration deadline) throws UnitException {
+        public void stop(Duration deadline) throws UnitException {
             try {
                 processes.end(child, deadline);
             } catch (IOException e) {

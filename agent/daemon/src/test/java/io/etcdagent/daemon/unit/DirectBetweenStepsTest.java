@@ -5,9 +5,9 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import io.etcdagent.daemon.unit.BetweenSteps.Ended;
-import io.etcdagent.daemon.unit.BetweenSteps.Step;
 import io.etcdagent.daemon.unit.DetachedProcesses.Found;
+import io.etcdagent.daemon.unit.Hooks.HookResult;
+import io.etcdagent.daemon.unit.Hooks.RunningHook;
 import io.etcdagent.testkit.Await;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -30,11 +30,11 @@ class DirectBetweenStepsTest {
     @TempDir
     Path directory;
 
-    private StepScripts scripts = new StepScripts(Path.of(""));
+    private HookScripts scripts = new HookScripts(Path.of(""));
 
     @BeforeEach
     void prepareScripts() throws Exception {
-        scripts = StepScripts.in(directory);
+        scripts = HookScripts.create(directory);
     }
 
     @AfterEach
@@ -50,11 +50,11 @@ class DirectBetweenStepsTest {
     void stepThatSucceedsTellsItsLines() throws Exception {
         scripts.add("upgrade", "echo first; echo second >&2; printf third");
 
-        Step step = steps().begin("upgrade");
+        RunningHook step = steps().start("upgrade");
 
-        assertEquals(new Ended(true, "exit status 0"), awaitEnd(step));
-        assertEquals(List.of("first", "second", "third"), step.newLines());
-        assertEquals(List.of(), step.newLines());
+        assertEquals(new HookResult(true, "exit status 0"), awaitEnd(step));
+        assertEquals(List.of("first", "second", "third"), step.readNewLines());
+        assertEquals(List.of(), step.readNewLines());
         assertEquals("upgrade", step.name());
     }
 
@@ -67,106 +67,108 @@ class DirectBetweenStepsTest {
     void stepThatFailsTellsHowAndWhereItsOutputIs(String shell, String script, String words) throws Exception {
         Files.writeString(scripts.add("upgrade", ""), "#!" + shell + "\n" + script + "\n");
 
-        Ended ended = awaitEnd(steps().begin("upgrade"));
+        HookResult ended = awaitEnd(steps().start("upgrade"));
 
         assertFalse(ended.succeeded());
-        assertTrue(ended.words().startsWith(words), ended.words());
-        assertTrue(ended.words().contains(state().resolve("between.output").toString()), ended.words());
+        assertTrue(ended.message().startsWith(words), ended.message());
+        assertTrue(ended.message().contains(state().resolve("between.output").toString()), ended.message());
     }
 
     @Test
     void beginReturnsAtOnceAndLinesComeWhileTheStepRuns() throws Exception {
-        scripts.add("upgrade", "echo begun\n" + scripts.waitFor("go") + "\necho through");
+        scripts.add("upgrade", "echo begun\n" + scripts.awaitMarkerCommand("go") + "\necho through");
 
-        Step step = steps().begin("upgrade");
+        RunningHook step = steps().start("upgrade");
         List<String> lines = new ArrayList<>();
         Await.until("the first line", AMPLE, () -> {
-            lines.addAll(step.newLines());
+            lines.addAll(step.readNewLines());
             return lines.equals(List.of("begun"));
         });
-        assertEquals(Optional.empty(), step.ended());
-        Files.createFile(scripts.sign("go"));
+        assertEquals(Optional.empty(), step.result());
+        Files.createFile(scripts.markerFile("go"));
 
         assertTrue(awaitEnd(step).succeeded());
-        assertEquals(List.of("through"), step.newLines());
+        assertEquals(List.of("through"), step.readNewLines());
     }
 
     @Test
     void longOutputComesInSeveralCalls() throws Exception {
         scripts.add("upgrade", "seq 100000");
-        Step step = steps().begin("upgrade");
+        RunningHook step = steps().start("upgrade");
         awaitEnd(step);
 
-        List<String> lines = step.newLines();
+        List<String> lines = step.readNewLines();
 
         assertEquals("1", lines.get(0));
         assertTrue(lines.size() < 20_000, lines.size() + " lines");
-        assertEquals(lines.size() + 1, Integer.parseInt(step.newLines().get(0)), "whole lines, none left out");
+        assertEquals(lines.size() + 1, Integer.parseInt(step.readNewLines().get(0)), "whole lines, none left out");
     }
 
     @Test
     void linesAreFitForATerminalAndAReport() {
-        assertEquals("?[31mred?[0m\ttab?", BetweenSteps.printable("\u001b[31mred\u001b[0m\ttab\r"));
-        assertEquals("x".repeat(1000), BetweenSteps.printable("x".repeat(1000)));
+        assertEquals("?[31mred?[0m\ttab?", Hooks.sanitize("\u001b[31mred\u001b[0m\ttab\r"));
+        assertEquals("x".repeat(1000), Hooks.sanitize("x".repeat(1000)));
         // No character is cut in half.
         assertEquals(
-                "x".repeat(999) + "\ud83d\ude00 (cut)",
-                BetweenSteps.printable("x".repeat(999) + "\ud83d\ude00\ud83d\ude00"));
+                "x".repeat(999) + "\ud83d\ude00 (cut)", Hooks.sanitize("x".repeat(999) + "\ud83d\ude00\ud83d\ude00"));
     }
 
     @Test
     void theNextAgentFindsAStepThatStillRunsButNotHowItEnds() throws Exception {
-        scripts.add("upgrade", "echo begun; touch " + scripts.sign("runs") + "\n" + scripts.waitFor("go") + "\nexit 7");
-        steps().begin("upgrade");
-        Await.until("the step runs", AMPLE, () -> Files.exists(scripts.sign("runs")));
+        scripts.add(
+                "upgrade",
+                "echo begun; touch " + scripts.markerFile("runs") + "\n" + scripts.awaitMarkerCommand("go")
+                        + "\nexit 7");
+        steps().start("upgrade");
+        Await.until("the step runs", AMPLE, () -> Files.exists(scripts.markerFile("runs")));
 
-        Step left = steps().left("upgrade").orElseThrow();
-        assertEquals(Optional.empty(), left.ended());
-        assertEquals(List.of("begun"), left.newLines());
-        Files.createFile(scripts.sign("go"));
-        Ended ended = awaitEnd(left);
+        RunningHook left = steps().findRunning("upgrade").orElseThrow();
+        assertEquals(Optional.empty(), left.result());
+        assertEquals(List.of("begun"), left.readNewLines());
+        Files.createFile(scripts.markerFile("go"));
+        HookResult ended = awaitEnd(left);
         assertFalse(ended.succeeded(), "only its parent has learned how it ended");
-        assertTrue(ended.words().startsWith("exit status unknown"), ended.words());
-        assertEquals(Optional.empty(), steps().left("upgrade").map(Step::name));
+        assertTrue(ended.message().startsWith("exit status unknown"), ended.message());
+        assertEquals(Optional.empty(), steps().findRunning("upgrade").map(RunningHook::name));
     }
 
     @Test
     void processesThatAStepLeavesAreEnded() throws Exception {
         scripts.add("upgrade", "sleep 600 & exit 0");
-        Step step = steps().begin("upgrade");
+        RunningHook step = steps().start("upgrade");
         assertTrue(awaitEnd(step).succeeded());
         assertEquals(1, processes().size());
 
-        UnitException e = assertThrows(UnitException.class, () -> steps().begin("upgrade"));
+        UnitException e = assertThrows(UnitException.class, () -> steps().start("upgrade"));
         assertTrue(e.getMessage().contains("is still running"), e.getMessage());
-        step.end(AMPLE);
+        step.stop(AMPLE);
 
         assertEquals(List.of(), processes());
-        assertTrue(step.ended().orElseThrow().succeeded());
+        assertTrue(step.result().orElseThrow().succeeded());
     }
 
     @Test
     void oneStepAtATime() throws Exception {
-        scripts.add("upgrade", scripts.waitFor("never"));
-        scripts.add("another", "touch " + scripts.sign("another-ran"));
-        steps().begin("upgrade");
+        scripts.add("upgrade", scripts.awaitMarkerCommand("never"));
+        scripts.add("another", "touch " + scripts.markerFile("another-ran"));
+        steps().start("upgrade");
 
-        UnitException e = assertThrows(UnitException.class, () -> steps().begin("another"));
+        UnitException e = assertThrows(UnitException.class, () -> steps().start("another"));
 
         assertTrue(e.getMessage().contains("is still running"), e.getMessage());
-        assertFalse(Files.exists(scripts.sign("another-ran")));
-        assertEquals(Optional.of("upgrade"), steps().left("upgrade").map(Step::name));
+        assertFalse(Files.exists(scripts.markerFile("another-ran")));
+        assertEquals(Optional.of("upgrade"), steps().findRunning("upgrade").map(RunningHook::name));
     }
 
     @Test
     void stepWithAnObstacleIsNotBegun() throws Exception {
-        scripts.mode(scripts.add("upgrade", "touch " + scripts.sign("ran")), "rwxrwxr-x");
+        scripts.chmod(scripts.add("upgrade", "touch " + scripts.markerFile("ran")), "rwxrwxr-x");
 
-        UnitException e = assertThrows(UnitException.class, () -> steps().begin("upgrade"));
+        UnitException e = assertThrows(UnitException.class, () -> steps().start("upgrade"));
 
-        assertEquals(steps().obstacle("upgrade"), Optional.of(e.getMessage()));
-        assertEquals(Optional.empty(), steps().left("upgrade").map(Step::name));
-        assertFalse(Files.exists(scripts.sign("ran")));
+        assertEquals(steps().blocker("upgrade"), Optional.of(e.getMessage()));
+        assertEquals(Optional.empty(), steps().findRunning("upgrade").map(RunningHook::name));
+        assertFalse(Files.exists(scripts.markerFile("ran")));
     }
 
     /** The steps as another process of the agent sees them. */
@@ -183,8 +185,8 @@ class DirectBetweenStepsTest {
         return new DetachedProcesses("the step", "STEP_BY_ETCD_AGENT_IN", state).running();
     }
 
-    private static Ended awaitEnd(Step step) {
-        return Await.until("the step " + step.name() + " is over", AMPLE, step::ended, Optional::isPresent)
+    private static HookResult awaitEnd(RunningHook step) {
+        return Await.until("the step " + step.name() + " is over", AMPLE, step::result, Optional::isPresent)
                 .orElseThrow();
     }
 }

@@ -22,7 +22,7 @@ class EnvironmentFileTest {
     Path directory;
 
     @Test
-    void kubesprayFileIsRead() throws Exception {
+    void read_kubesprayFile_returnsVariables() throws Exception {
         String text = """
                 # Environment file for etcd v3.5.16
                 ETCD_DATA_DIR=/var/lib/etcd
@@ -41,7 +41,7 @@ class EnvironmentFileTest {
     }
 
     @Test
-    void orderOfTheFileIsKeptAndTheLastAssignmentWins() throws Exception {
+    void read_duplicateName_keepsOrderAndLastValue() throws Exception {
         Map<String, String> variables = read("B=1\nA=2\nB=3\n");
 
         assertEquals(List.of("B", "A"), List.copyOf(variables.keySet()));
@@ -49,7 +49,7 @@ class EnvironmentFileTest {
     }
 
     @Test
-    void aValueIsWhatSystemdMakesOfIt() throws Exception {
+    void read_quotesAndEscapes_matchesSystemd() throws Exception {
         assertValue("a b", "  A  =\t a b \t\n", "blanks around name and value are dropped");
         assertValue(" a \"b\" $c \\n # ", "A=\" a \\\"b\\\" \\$c \\n # \"\n", "double quotes escape four characters");
         assertValue(" a \\ \" $c ", "A=' a \\ \" $c '\n", "single quotes keep everything");
@@ -63,7 +63,7 @@ class EnvironmentFileTest {
     }
 
     @Test
-    void aLineAssignsOneValueOrNothing() throws Exception {
+    void read_commentsAndInvalidLines_areIgnored() throws Exception {
         assertEquals(Map.of("A", "", "B", "", "C", "c"), read("A=\nB=   \nC=c"));
         assertEquals(Map.of("C", "c"), read("# A=a\\\nB=b\n; D=d\nC=c\n"), "a comment goes on after a backslash");
         assertEquals(Map.of("A", "a", "B", "b"), read("A=a\r\nB=b\r\n"));
@@ -71,14 +71,14 @@ class EnvironmentFileTest {
     }
 
     @Test
-    void quoteThatIsNotClosedIsRefusedWithItsLine() {
+    void read_unterminatedQuote_reportsLineNumber() {
         IOException e = assertThrows(IOException.class, () -> read("A=a\nB=\"b\nC=c\n"));
 
         assertEquals(directory.resolve("etcd.env") + ", line 2: a quote is opened and never closed", e.getMessage());
     }
 
     @Test
-    void fileThatIsNotUtf8IsRefused() throws Exception {
+    void read_invalidUtf8_fails() throws Exception {
         Path file = directory.resolve("etcd.env");
         Files.write(file, new byte[] {'A', '=', (byte) 0xff, '\n'});
 
@@ -107,31 +107,31 @@ class EnvironmentFileTest {
                 "100 %",
                 "Größe 漢字 🦀"
             })
-    void valueIsReadBackAsItWasWritten(String value) throws Exception {
+    void format_roundTripsThroughRead(String value) throws Exception {
         Map<String, String> variables = new LinkedHashMap<>();
         variables.put("ETCD_BEFORE", "before");
         variables.put("ETCD_X", value);
         variables.put("ETCD_AFTER", "after");
 
-        Map<String, String> read = read(EnvironmentFile.text(variables));
+        Map<String, String> parsed = read(EnvironmentFile.format(variables));
 
-        assertEquals(variables, read);
-        assertEquals(List.copyOf(variables.keySet()), List.copyOf(read.keySet()));
+        assertEquals(variables, parsed);
+        assertEquals(List.copyOf(variables.keySet()), List.copyOf(parsed.keySet()));
     }
 
     @ParameterizedTest
     @ValueSource(strings = {"a\nETCD_Y=b", "a\rb", "a\0b", "a\tb", "a\u0085b", "\ud800"})
-    void valueThatIsNoSettingIsNotWritten(String value) {
-        UnitException refused = assertThrows(UnitException.class, () -> EnvironmentFile.text(Map.of("ETCD_X", value)));
+    void format_invalidCharacters_fails(String value) {
+        UnitException e = assertThrows(UnitException.class, () -> EnvironmentFile.format(Map.of("ETCD_X", value)));
 
-        assertTrue(refused.getMessage().contains("the value for ETCD_X has characters that are not allowed"));
+        assertTrue(e.getMessage().contains("the value for ETCD_X has characters that are not allowed"));
     }
 
     private Map<String, String> read(String text) throws IOException {
         return EnvironmentFile.read(Files.writeString(directory.resolve("etcd.env"), text));
     }
 
-    private void assertValue(String expected, String text, String why) throws IOException {
-        assertEquals(Map.of("A", expected), read(text), why);
+    private void assertValue(String expected, String text, String description) throws IOException {
+        assertEquals(Map.of("A", expected), read(text), description);
     }
 }

@@ -13,7 +13,7 @@ import java.util.Map;
 /** A fake systemctl and journalctl, which know one unit and print what a test has prepared. */
 record FakeSystemd(Path directory) {
 
-    static final Duration AMPLE = Duration.ofSeconds(30);
+    static final Duration TIMEOUT = Duration.ofSeconds(30);
 
     /** After a command the unit has the state that the test has prepared for it. A refused command changes nothing. */
     private static final String SYSTEMCTL = """
@@ -25,25 +25,25 @@ record FakeSystemd(Path directory) {
             [ "$3" != show ] || cat unit
             """;
 
-    static FakeSystemd in(Path parent, String journalctl) throws IOException {
+    static FakeSystemd create(Path parent, String journalctl) throws IOException {
         FakeSystemd systemd = new FakeSystemd(Files.createDirectory(parent.resolve("systemd")));
-        systemd.program("systemctl", SYSTEMCTL);
-        systemd.program("journalctl", journalctl);
+        systemd.writeScript("systemctl", SYSTEMCTL);
+        systemd.writeScript("journalctl", journalctl);
         Files.createDirectory(systemd.controlGroups());
         return systemd;
     }
 
-    private void program(String name, String script) throws IOException {
-        Path program = Files.writeString(directory.resolve(name), script);
-        Files.setPosixFilePermissions(program, PosixFilePermissions.fromString("rwxr-xr-x"));
+    private void writeScript(String name, String script) throws IOException {
+        Path writeScript = Files.writeString(directory.resolve(name), script);
+        Files.setPosixFilePermissions(writeScript, PosixFilePermissions.fromString("rwxr-xr-x"));
     }
 
     Systemctl systemctl() {
-        return new Systemctl(directory.resolve("systemctl").toString(), AMPLE);
+        return new Systemctl(directory.resolve("systemctl").toString(), TIMEOUT);
     }
 
     Journalctl journalctl() {
-        return new Journalctl(directory.resolve("journalctl").toString(), AMPLE);
+        return new Journalctl(directory.resolve("journalctl").toString(), TIMEOUT);
     }
 
     Path controlGroups() {
@@ -51,18 +51,18 @@ record FakeSystemd(Path directory) {
     }
 
     /** Adds a process to a control group. */
-    Path putProcess(String group) throws IOException {
+    Path addProcess(String group) throws IOException {
         Path file = Files.createDirectories(controlGroups().resolve(group)).resolve("cgroup.procs");
         return Files.writeString(file, "164\n");
     }
 
     /** Sets the unit's current properties. */
-    void unit(Map<String, String> properties) throws IOException {
+    void setProperties(Map<String, String> properties) throws IOException {
         write("unit", properties);
     }
 
     /** Sets the properties that the unit has after this command. */
-    void after(String verb, Map<String, String> properties) throws IOException {
+    void setPropertiesAfter(String verb, Map<String, String> properties) throws IOException {
         write("after-" + verb, properties);
     }
 
@@ -75,7 +75,7 @@ record FakeSystemd(Path directory) {
     }
 
     /** Makes this command fail with a message. */
-    void refuse(String verb, String message) throws IOException {
+    void failCommand(String verb, String message) throws IOException {
         Files.writeString(directory.resolve("refuse-" + verb), message + "\n");
     }
 
@@ -90,7 +90,7 @@ record FakeSystemd(Path directory) {
     }
 
     /** The calls of systemctl that change something. */
-    List<String> commands() throws IOException {
+    List<String> mutatingCalls() throws IOException {
         return calls().stream().filter(call -> !call.startsWith("show ")).toList();
     }
 }

@@ -22,69 +22,69 @@ class JoinSettingsTest {
     private Path path = Path.of("");
 
     @BeforeEach
-    void make() throws Exception {
+    void setUp() throws Exception {
         path = Files.createFile(directory.resolve("etcd.env"));
     }
 
-    private JoinSettings file() {
+    private JoinSettings settings() {
         return new JoinSettings(path, Optional::empty);
     }
 
     @Test
-    void settingsStayUntilTheyAreCleared() throws Exception {
-        file().put("a-much-longer-name-that-must-not-show-through=http://10.0.0.1:2380");
-        file().put(CLUSTER);
+    void write_persistsUntilCleared() throws Exception {
+        settings().write("a-much-longer-name-that-must-not-show-through=http://10.0.0.1:2380");
+        settings().write(CLUSTER);
 
         assertEquals(JoinSettings.variables(CLUSTER), EnvironmentFile.read(path));
 
-        file().clear();
+        settings().clear();
 
         assertEquals(0, Files.size(path));
     }
 
     /** systemd reads the file as root, so it must always read exactly this file. */
     @Test
-    void fileIsNeverReplacedAndNoLinkIsFollowed() throws Exception {
+    void write_keepsInodeAndDoesNotFollowSymlinks() throws Exception {
         Object inode = Files.getAttribute(path, "unix:ino");
-        file().put(CLUSTER);
+        settings().write(CLUSTER);
         assertEquals(inode, Files.getAttribute(path, "unix:ino"));
 
-        Path other = Files.createFile(directory.resolve("other"));
+        Path target = Files.createFile(directory.resolve("other"));
         Files.delete(path);
-        Files.createSymbolicLink(path, other);
+        Files.createSymbolicLink(path, target);
 
-        assertTrue(file().obstacle().isPresent());
-        assertThrows(UnitException.class, () -> file().put(CLUSTER));
-        assertEquals(0, Files.size(other));
+        assertTrue(settings().blocker().isPresent());
+        assertThrows(UnitException.class, () -> settings().write(CLUSTER));
+        assertEquals(0, Files.size(target));
     }
 
     @Test
-    void missingFileIsAnObstacleAndIsNotCreated() throws Exception {
+    void blocker_missingFile_isReportedAndFileIsNotCreated() throws Exception {
         Files.delete(path);
 
         assertEquals(
                 Optional.of(path
                         + ", which tells etcd how to join, does not exist or cannot be written. Run as root:"
                         + " /usr/lib/etcd-agent/etcd-agent-adapt && systemctl restart etcd-agent"),
-                file().obstacle());
-        file().clear();
-        assertThrows(UnitException.class, () -> file().put(CLUSTER));
+                settings().blocker());
+        settings().clear();
+        assertThrows(UnitException.class, () -> settings().write(CLUSTER));
         assertFalse(Files.exists(path));
     }
 
     @Test
-    void unitIsAskedOnceTheFileIsThere() throws Exception {
-        assertEquals(Optional.empty(), file().obstacle());
+    void blocker_fileExists_delegatesToUnitSettings() throws Exception {
+        assertEquals(Optional.empty(), settings().blocker());
         assertEquals(
                 Optional.of("--initial-cluster"),
-                new JoinSettings(path, () -> Optional.of("--initial-cluster")).obstacle());
+                new JoinSettings(path, () -> Optional.of("--initial-cluster")).blocker());
     }
 
     @Test
-    void restOfAnInterruptedWriteCanBeCleared() throws Exception {
+    void clear_partialWrite_emptiesFile() throws Exception {
         Files.writeString(path, "ETCD_INITIAL_CLUSTER=\"a=http");
 
-        file().clear();
+        settings().clear();
 
         assertEquals(0, Files.size(path));
     }
@@ -93,16 +93,16 @@ class JoinSettingsTest {
      * A host that dies during the second write, after the data was moved aside, must not found a cluster when it boots.
      */
     @Test
-    void interruptedSecondWriteAlwaysKeepsTheStateExisting() throws Exception {
-        String first = EnvironmentFile.text(JoinSettings.variables(CLUSTER));
-        String second = EnvironmentFile.text(JoinSettings.variables("a=http://10.0.0.1:2380,b=http://10.0.0.2:2380"));
-        for (int cut = 0; cut < first.length(); cut++) {
-            Files.writeString(path, second.substring(0, cut) + first.substring(cut));
+    void write_interruptedOverwrite_keepsClusterStateExisting() throws Exception {
+        String first = EnvironmentFile.format(JoinSettings.variables(CLUSTER));
+        String second = EnvironmentFile.format(JoinSettings.variables("a=http://10.0.0.1:2380,b=http://10.0.0.2:2380"));
+        for (int offset = 0; offset < first.length(); offset++) {
+            Files.writeString(path, second.substring(0, offset) + first.substring(offset));
 
             assertEquals(
                     "ETCD_INITIAL_CLUSTER_STATE=\"existing\"",
                     Files.readAllLines(path).get(0),
-                    "cut off after " + cut);
+                    "cut off after " + offset);
         }
     }
 }

@@ -19,12 +19,12 @@ class LogTailTest {
     private Path file = Path.of("");
 
     @BeforeEach
-    void nameFile() {
+    void setUp() {
         file = directory.resolve("etcd.log");
     }
 
     @Test
-    void newestLinesAreReadWhole() throws Exception {
+    void read_returnsLastCompleteLines() throws Exception {
         assertEquals(List.of(), LogTail.read(file, 10), "there is no file");
         Files.writeString(file, "a\n\nb");
         assertEquals(List.of("a", "", "b"), LogTail.read(file, 10));
@@ -33,14 +33,14 @@ class LogTailTest {
                 IntStream.range(0, 100_000).mapToObj(i -> "line " + i).toList();
         Files.write(file, lines);
 
-        for (int wanted : new int[] {0, 1, 2, 1000, 20_000, 99_999, 100_000, 200_000}) {
-            int first = Math.max(0, lines.size() - wanted);
-            assertEquals(lines.subList(first, lines.size()), LogTail.read(file, wanted));
+        for (int maxLines : new int[] {0, 1, 2, 1000, 20_000, 99_999, 100_000, 200_000}) {
+            int first = Math.max(0, lines.size() - maxLines);
+            assertEquals(lines.subList(first, lines.size()), LogTail.read(file, maxLines));
         }
     }
 
     @Test
-    void noMoreIsReadThanItsLimit() throws Exception {
+    void read_longLines_stopsAtByteLimit() throws Exception {
         String line = "x".repeat(1023);
         Files.write(file, IntStream.range(0, 10_000).mapToObj(i -> line).toList());
 

@@ -22,61 +22,62 @@ class SystemdRescueTimerTest {
     private SystemdRescueTimer timer;
 
     @BeforeEach
-    void make(@TempDir Path directory) throws IOException {
-        systemd = FakeSystemd.in(directory, "");
+    void setUp(@TempDir Path directory) throws IOException {
+        systemd = FakeSystemd.create(directory, "");
         timer = new SystemdRescueTimer(
                 new UnitName("etcd-agent-rescue.timer"), new UnitName("etcd.service"), systemd.systemctl());
     }
 
     /** Properties as systemd 252 shows them. */
-    private static Map<String, String> properties(String starts, String timer, String service) {
+    private static Map<String, String> properties(String startedUnit, String timerState, String serviceState) {
         return Map.of(
                 "ExecStart",
-                "{ path=/bin/systemctl ; argv[]=/bin/systemctl start --no-block " + starts + " ; ignore_errors=no }",
+                "{ path=/bin/systemctl ; argv[]=/bin/systemctl start --no-block " + startedUnit
+                        + " ; ignore_errors=no }",
                 "SubState",
-                timer,
+                timerState,
                 "ActiveState",
-                service);
+                serviceState);
     }
 
     @Test
-    void isArmedByARestartAndCheckedWithoutChangingIt() throws Exception {
-        systemd.unit(properties("etcd.service", "dead", "inactive"));
-        systemd.after("restart", properties("etcd.service", "waiting", "inactive"));
+    void arm_restartsTimerOnce() throws Exception {
+        systemd.setProperties(properties("etcd.service", "dead", "inactive"));
+        systemd.setPropertiesAfter("restart", properties("etcd.service", "waiting", "inactive"));
 
         timer.arm();
         timer.requireArmed();
 
-        assertEquals(List.of("restart -- etcd-agent-rescue.timer"), systemd.commands());
+        assertEquals(List.of("restart -- etcd-agent-rescue.timer"), systemd.mutatingCalls());
     }
 
     /** The timer was stopped by somebody, has elapsed, is about to start etcd, failed, or is not installed. */
     @ParameterizedTest
     @ValueSource(strings = {"dead", "elapsed", "running", "failed", ""})
-    void whatDoesNotWaitIsNotArmed(String state) throws Exception {
-        systemd.unit(properties("etcd.service", state, "inactive"));
+    void requireArmed_timerNotWaiting_fails(String state) throws Exception {
+        systemd.setProperties(properties("etcd.service", state, "inactive"));
 
         assertThrows(UnitException.class, timer::requireArmed);
         assertThrows(UnitException.class, timer::arm);
     }
 
     @Test
-    void whatIsNotKnownIsNotArmed() throws Exception {
-        systemd.refuse("show", "Failed to connect to bus: No such file or directory");
+    void requireArmed_systemdUnreachable_fails() throws Exception {
+        systemd.failCommand("show", "Failed to connect to bus: No such file or directory");
 
         assertThrows(UnitException.class, timer::requireArmed);
     }
 
     @Test
-    void timerForAnotherUnitIsRefused() throws Exception {
-        systemd.unit(properties("other.service", "waiting", "inactive"));
+    void arm_serviceStartsDifferentUnit_fails() throws Exception {
+        systemd.setProperties(properties("other.service", "waiting", "inactive"));
 
         assertThrows(UnitException.class, timer::arm);
     }
 
     @Test
-    void isDisarmedByAStop() throws Exception {
-        systemd.unit(properties("etcd.service", "waiting", "inactive"));
+    void disarm_stopsTimer() throws Exception {
+        systemd.setProperties(properties("etcd.service", "waiting", "inactive"));
 
         timer.disarm();
 
@@ -87,8 +88,8 @@ class SystemdRescueTimerTest {
 
     /** Stopping the timer would be too late then: etcd would be started after it was stopped. */
     @Test
-    void isNotDisarmedWhileItsServiceStartsEtcd() throws Exception {
-        systemd.unit(properties("etcd.service", "elapsed", "activating"));
+    void disarm_serviceIsStartingEtcd_fails() throws Exception {
+        systemd.setProperties(properties("etcd.service", "elapsed", "activating"));
 
         UnitException e = assertThrows(UnitException.class, timer::disarm);
 

@@ -39,7 +39,7 @@ class SystemdUnitTest {
             "InvocationID", INVOCATION);
 
     /** A unit that is down, and that systemd has forgotten. */
-    private static final Map<String, String> FORGOTTEN = Map.of(
+    private static final Map<String, String> UNLOADED = Map.of(
             "MainPID", "0",
             "Result", "success",
             "ExecMainStatus", "0",
@@ -51,7 +51,7 @@ class SystemdUnitTest {
             "StateChangeTimestamp", "",
             "InvocationID", "");
 
-    private static final Map<String, String> FAILED = with(
+    private static final Map<String, String> FAILED = merge(
             RUNNING,
             Map.of(
                     "ActiveState", "failed",
@@ -62,7 +62,7 @@ class SystemdUnitTest {
                     "ControlGroup", ""));
 
     /** A removed member between two automatic restarts, with Restart=always. */
-    private static final Map<String, String> RESTARTING = with(
+    private static final Map<String, String> RESTARTING = merge(
             RUNNING,
             Map.of(
                     "ActiveState", "activating",
@@ -87,8 +87,8 @@ class SystemdUnitTest {
     private FakeSystemd systemd = new FakeSystemd(Path.of(""));
 
     @BeforeEach
-    void prepare() throws Exception {
-        systemd = FakeSystemd.in(directory, JOURNALCTL);
+    void setUp() throws Exception {
+        systemd = FakeSystemd.create(directory, JOURNALCTL);
     }
 
     private SystemdUnit unit() {
@@ -101,19 +101,19 @@ class SystemdUnitTest {
                 systemd.controlGroups());
     }
 
-    private static Map<String, String> with(Map<String, String> properties, Map<String, String> others) {
-        Map<String, String> all = new HashMap<>(properties);
-        all.putAll(others);
-        return all;
+    private static Map<String, String> merge(Map<String, String> properties, Map<String, String> overrides) {
+        Map<String, String> merged = new HashMap<>(properties);
+        merged.putAll(overrides);
+        return merged;
     }
 
     private UnitState state(Map<String, String> properties) throws Exception {
-        systemd.unit(properties);
+        systemd.setProperties(properties);
         return unit().state();
     }
 
     @Test
-    void runningEtcdIsActive() throws Exception {
+    void state_running_isActive() throws Exception {
         assertEquals(
                 new UnitState(
                         ActiveState.ACTIVE,
@@ -132,56 +132,56 @@ class SystemdUnitTest {
     }
 
     @Test
-    void etcdThatEndsWithZeroAgainAndAgainIsNeitherActiveNorDown() throws Exception {
+    void state_restartLoopWithExitStatusZero_isNeitherActiveNorDown() throws Exception {
         UnitState state = state(RESTARTING);
 
-        assertTrue(state.endedByItself());
-        assertFalse(state.active());
-        assertFalse(state.down());
+        assertTrue(state.isAutoRestarting());
+        assertFalse(state.isActive());
+        assertFalse(state.isDown());
         assertEquals(
                 "it keeps exiting, the last time with exit status 0 (result success), and was restarted 7 times; an"
                         + " etcd that was removed from its cluster does that, too",
-                state.history());
+                state.restartSummary());
     }
 
     @Test
-    void numberOfRestartsIsReportedAfterACrash() throws Exception {
-        assertEquals("", state(with(RUNNING, Map.of("NRestarts", "0"))).history());
+    void restartSummary_afterCrash_reportsRestartCount() throws Exception {
+        assertEquals("", state(merge(RUNNING, Map.of("NRestarts", "0"))).restartSummary());
         assertEquals(
                 "it has exited and been restarted 2 times since somebody started it",
-                state(RUNNING).history());
+                state(RUNNING).restartSummary());
     }
 
     @Test
-    void failedAndForgottenUnitsAreDownAndUnknownStatesAreNot() throws Exception {
+    void isDown_trueOnlyForFailedOrInactiveUnit() throws Exception {
         UnitState failed = state(FAILED);
-        assertTrue(failed.down());
+        assertTrue(failed.isDown());
         assertEquals("exit-code", failed.result());
         assertEquals(1, failed.exitStatus());
 
-        UnitState forgotten = state(FORGOTTEN);
-        assertTrue(forgotten.down());
-        assertEquals(Optional.empty(), forgotten.invocation());
-        assertEquals(Optional.empty(), forgotten.since());
+        UnitState unloaded = state(UNLOADED);
+        assertTrue(unloaded.isDown());
+        assertEquals(Optional.empty(), unloaded.invocationId());
+        assertEquals(Optional.empty(), unloaded.since());
 
-        UnitState strange = state(with(RUNNING, Map.of("ActiveState", "maintenance")));
-        assertEquals(ActiveState.UNKNOWN, strange.activeState());
-        assertFalse(strange.down());
+        UnitState unknown = state(merge(RUNNING, Map.of("ActiveState", "maintenance")));
+        assertEquals(ActiveState.UNKNOWN, unknown.activeState());
+        assertFalse(unknown.isDown());
     }
 
     /** In the three directories where the control groups may be. */
     @ParameterizedTest
     @ValueSource(strings = {"", "systemd/", "unified/"})
-    void unitWithAProcessLeftIsNotDown(String hierarchy) throws Exception {
-        Path process = systemd.putProcess(hierarchy + "system.slice/etcd.service/below");
-        Map<String, String> properties = with(FORGOTTEN, Map.of("ControlGroup", "/system.slice/etcd.service"));
+    void state_leftoverProcess_isNotDown(String hierarchy) throws Exception {
+        Path process = systemd.addProcess(hierarchy + "system.slice/etcd.service/below");
+        Map<String, String> properties = merge(UNLOADED, Map.of("ControlGroup", "/system.slice/etcd.service"));
 
         UnitState state = state(properties);
-        assertFalse(state.down());
+        assertFalse(state.isDown());
         assertEquals("processes-left", state.subState());
 
         Files.writeString(process, "");
-        assertTrue(state(properties).down());
+        assertTrue(state(properties).isDown());
     }
 
     @ParameterizedTest
@@ -194,16 +194,16 @@ class SystemdUnitTest {
                 "MainPID | [not set] | MainPID=[not set], which this agent cannot read",
                 "StateChangeTimestamp | Mo 2026-11-23 06:50:12 CET | which this agent cannot read",
             })
-    void doubtfulPropertyIsRefused(String property, String value, String message) {
-        UnitException e = assertThrows(UnitException.class, () -> state(with(RUNNING, Map.of(property, value))));
+    void state_invalidProperty_fails(String property, String value, String message) {
+        UnitException e = assertThrows(UnitException.class, () -> state(merge(RUNNING, Map.of(property, value))));
 
         assertTrue(e.getMessage().contains(message), e.getMessage());
     }
 
     @Test
-    void missingPropertyIsRefused() {
-        for (String missing : FORGOTTEN.keySet()) {
-            Map<String, String> properties = new HashMap<>(FORGOTTEN);
+    void state_missingProperty_fails() {
+        for (String missing : UNLOADED.keySet()) {
+            Map<String, String> properties = new HashMap<>(UNLOADED);
             properties.remove(missing);
 
             UnitException e = assertThrows(UnitException.class, () -> state(properties), missing);
@@ -213,35 +213,36 @@ class SystemdUnitTest {
     }
 
     @Test
-    void stateAfterAStopDecidesWhetherItSucceeded() throws Exception {
-        systemd.unit(RUNNING);
-        UnitException e = assertThrows(UnitException.class, () -> unit().stop(FakeSystemd.AMPLE));
+    void stop_outcomeDependsOnResultingState() throws Exception {
+        systemd.setProperties(RUNNING);
+        UnitException e = assertThrows(UnitException.class, () -> unit().stop(FakeSystemd.TIMEOUT));
         assertEquals(
                 "etcd.service is not stopped but active (running, main PID 57): systemctl stop reported success",
                 e.getMessage());
 
-        systemd.after("stop", FORGOTTEN);
-        unit().stop(FakeSystemd.AMPLE);
+        systemd.setPropertiesAfter("stop", UNLOADED);
+        unit().stop(FakeSystemd.TIMEOUT);
 
-        systemd.refuse("stop", "Job for etcd.service canceled.");
-        unit().stop(FakeSystemd.AMPLE);
-        assertEquals("stop -- etcd.service", systemd.commands().get(2));
+        systemd.failCommand("stop", "Job for etcd.service canceled.");
+        unit().stop(FakeSystemd.TIMEOUT);
+        assertEquals("stop -- etcd.service", systemd.mutatingCalls().get(2));
     }
 
     @Test
-    void anEarlierFailureIsClearedBeforeAStart() throws Exception {
-        systemd.unit(FAILED);
+    void start_failedUnit_resetsItFirst() throws Exception {
+        systemd.setProperties(FAILED);
         unit().start();
-        assertEquals(List.of("reset-failed -- etcd.service", "start --no-block -- etcd.service"), systemd.commands());
+        assertEquals(
+                List.of("reset-failed -- etcd.service", "start --no-block -- etcd.service"), systemd.mutatingCalls());
     }
 
     @Test
-    void startIsTriedEvenIfTheStateCannotBeRead() throws Exception {
-        systemd.refuse("show", "Failed to connect to bus: No such file or directory");
+    void start_stateUnreadable_isStillAttempted() throws Exception {
+        systemd.failCommand("show", "Failed to connect to bus: No such file or directory");
         unit().start();
 
-        assertEquals(List.of("start --no-block -- etcd.service"), systemd.commands());
-        systemd.refuse("start", "Failed to start etcd.service: Interactive authentication required.");
+        assertEquals(List.of("start --no-block -- etcd.service"), systemd.mutatingCalls());
+        systemd.failCommand("start", "Failed to start etcd.service: Interactive authentication required.");
         assertThrows(UnitException.class, () -> unit().start());
     }
 
@@ -250,8 +251,8 @@ class SystemdUnitTest {
      * systemd's own message.
      */
     @Test
-    void logOfAnEndedRunIsTheMoreCompleteOne() throws Exception {
-        Path run = Files.writeString(systemd.directory().resolve("run"), "starting\n");
+    void invocationLog_endedInvocation_prefersTheLongerLog() throws Exception {
+        Path invocationLog = Files.writeString(systemd.directory().resolve("run"), "starting\n");
         Files.writeString(systemd.directory().resolve("journal"), """
                 of an earlier run
                 etcd.service: Deactivated successfully.
@@ -263,24 +264,24 @@ class SystemdUnitTest {
                 Failed to start etcd - highly-available key value store.
                 """);
 
-        systemd.unit(RUNNING);
-        assertEquals(List.of("starting"), unit().runLog(100));
-        systemd.unit(FAILED);
-        assertEquals(List.of("taken too early", "starting", "no such directory"), unit().runLog(100));
-        Files.writeString(run, "starting\nmember a\nmember b\nended\n");
-        assertEquals(List.of("starting", "member a", "member b", "ended"), unit().runLog(100));
-        assertEquals(List.of("member b", "ended"), unit().runLog(INVOCATION, 2));
+        systemd.setProperties(RUNNING);
+        assertEquals(List.of("starting"), unit().invocationLog(100));
+        systemd.setProperties(FAILED);
+        assertEquals(List.of("taken too early", "starting", "no such directory"), unit().invocationLog(100));
+        Files.writeString(invocationLog, "starting\nmember a\nmember b\nended\n");
+        assertEquals(List.of("starting", "member a", "member b", "ended"), unit().invocationLog(100));
+        assertEquals(List.of("member b", "ended"), unit().invocationLog(INVOCATION, 2));
     }
 
     @Test
-    void logOfAStoppedUnitHasOnlyItsLatestRun() throws Exception {
-        systemd.unit(FORGOTTEN);
+    void invocationLog_stoppedUnit_returnsOnlyLatestInvocation() throws Exception {
+        systemd.setProperties(UNLOADED);
         for (String start : List.of("Starting etcd...", "Started etcd.")) {
             Files.write(
                     systemd.directory().resolve("journal"),
                     List.of(start, "panic: earlier", "etcd.service: Failed.", start, "latest", "Stopped etcd."));
 
-            assertEquals(List.of("latest"), unit().runLog(100));
+            assertEquals(List.of("latest"), unit().invocationLog(100));
         }
     }
 }

@@ -13,37 +13,37 @@ import java.util.regex.Pattern;
  * The directory of the operator's steps. A step runs as root whenever somebody asks the agent for it, so only root may
  * be able to change it.
  *
- * @param owners the user IDs that directory and files may belong to
+ * @param allowedOwners the user IDs that directory and files may belong to
  */
-record StepFiles(Path directory, Set<Integer> owners) {
+record HookDirectory(Path directory, Set<Integer> allowedOwners) {
 
     /** Short enough for the name of the step's unit, which may have at most 255 characters. */
-    private static final Pattern NAME = Pattern.compile("[a-z0-9][a-z0-9._-]{0,199}");
+    private static final Pattern NAME_PATTERN = Pattern.compile("[a-z0-9][a-z0-9._-]{0,199}");
 
     /** Bits of a file's mode (inode(7)). */
-    private static final int WRITABLE_BY_OTHERS = 0022;
+    private static final int GROUP_OR_WORLD_WRITABLE = 0022;
 
     private static final int EXECUTABLE = 0111;
 
     /** Why the step must not or cannot run, for operators, as far as this user can see. */
-    Optional<String> obstacle(String name) {
-        if (!NAME.matcher(name).matches()) {
+    Optional<String> blocker(String name) {
+        if (!NAME_PATTERN.matcher(name).matches()) {
             return Optional.of("'" + name + "' is not the name of a step: at most 200 lower-case letters, digits, dots,"
                     + " underscores and hyphens, the first a letter or a digit");
         }
         Path file = directory.resolve(name);
         try {
-            Optional<String> open = openToOthers(directory);
-            if (open.isPresent()) {
-                return open;
+            Optional<String> permissionError = checkPermissions(directory);
+            if (permissionError.isPresent()) {
+                return permissionError;
             }
             // A link leads through directories that are not checked.
             if (Files.isSymbolicLink(file)) {
                 return Optional.of(file + " is a symbolic link: put the file itself there");
             }
-            open = openToOthers(file);
-            if (open.isPresent()) {
-                return open;
+            permissionError = checkPermissions(file);
+            if (permissionError.isPresent()) {
+                return permissionError;
             }
             return Files.isRegularFile(file) && (mode(file) & EXECUTABLE) != 0
                     ? Optional.empty()
@@ -57,13 +57,13 @@ record StepFiles(Path directory, Set<Integer> owners) {
         }
     }
 
-    private Optional<String> openToOthers(Path path) throws IOException {
+    private Optional<String> checkPermissions(Path path) throws IOException {
         Object owner = Files.getAttribute(path, "unix:uid");
-        if (!owners.contains(owner)) {
+        if (!allowedOwners.contains(owner)) {
             return Optional.of(path + " belongs to user ID " + owner
                     + ", who could change it at any time: check what is in it, then 'chown root " + path + "'");
         }
-        if ((mode(path) & WRITABLE_BY_OTHERS) != 0) {
+        if ((mode(path) & GROUP_OR_WORLD_WRITABLE) != 0) {
             return Optional.of(path + " is writable for others than its owner: check what is in it, then 'chmod go-w "
                     + path + "'");
         }

@@ -19,21 +19,21 @@ import java.util.Set;
  * and then active (exited) or failed. Without {@code RemainAfterExit=yes} systemd would forget a unit as soon as it has
  * succeeded, as if it had never run.
  */
-public final class SystemdBetweenSteps implements BetweenSteps {
+public final class SystemdHooks implements Hooks {
 
     /** The step that reboots the host does not exist until root installs it. */
-    private static final String ALLOW_REBOOTS = "; to let this agent reboot the host, run as root: install -m 0755"
+    private static final String REBOOT_HOOK_HINT = "; to let this agent reboot the host, run as root: install -m 0755"
             + " /usr/share/doc/etcd-agent/examples/reboot /etc/etcd-agent/between.d/";
 
-    private static final Duration ANSWER_WITHIN = Duration.ofSeconds(10);
+    private static final Duration COMMAND_TIMEOUT = Duration.ofSeconds(10);
 
     /** More than the unit's TimeoutStopSec. */
-    private static final Duration STOP_WITHIN = Duration.ofSeconds(40);
+    private static final Duration STOP_TIMEOUT = Duration.ofSeconds(40);
 
     private static final List<String> PROPERTIES =
             List.of("ActiveState", "SubState", "Result", "ExecMainStatus", "InvocationID", "Job", "ControlGroup");
 
-    private enum Phase {
+    private enum HookState {
         /** Not running, and without a result: before the first start, after a stop, or after a boot. */
         IDLE,
         RUNNING,
@@ -42,9 +42,9 @@ public final class SystemdBetweenSteps implements BetweenSteps {
     }
 
     private final String kind;
-    private final StepFiles files;
-    private final UnitName etcd;
-    private final PendingReboot reboot;
+    private final HookDirectory hookDirectory;
+    private final UnitName etcdUnit;
+    private final PendingReboot pendingReboot;
     private final Systemctl systemctl;
     private final Journalctl journalctl;
     private final Path controlGroups;
@@ -53,32 +53,32 @@ public final class SystemdBetweenSteps implements BetweenSteps {
      * Makes no calls yet.
      *
      * @param kind {@code between} or {@code backup}, as in the names of the unit and its directory
-     * @param etcd the unit that runs etcd
+     * @param etcdUnit the unit that runs etcd
      */
-    public SystemdBetweenSteps(String kind, UnitName etcd) {
+    public SystemdHooks(String kind, UnitName etcdUnit) {
         this(
                 kind,
                 // The directory that the unit uses.
-                new StepFiles(directory(kind), Set.of(0)),
-                etcd,
+                new HookDirectory(directory(kind), Set.of(0)),
+                etcdUnit,
                 new PendingReboot(Path.of("/")),
-                new Systemctl(ANSWER_WITHIN),
-                new Journalctl(ANSWER_WITHIN),
+                new Systemctl(COMMAND_TIMEOUT),
+                new Journalctl(COMMAND_TIMEOUT),
                 ServiceProperties.CONTROL_GROUPS);
     }
 
-    SystemdBetweenSteps(
+    SystemdHooks(
             String kind,
-            StepFiles files,
-            UnitName etcd,
-            PendingReboot reboot,
+            HookDirectory hookDirectory,
+            UnitName etcdUnit,
+            PendingReboot pendingReboot,
             Systemctl systemctl,
             Journalctl journalctl,
             Path controlGroups) {
         this.kind = kind;
-        this.files = files;
-        this.etcd = etcd;
-        this.reboot = reboot;
+        this.hookDirectory = hookDirectory;
+        this.etcdUnit = etcdUnit;
+        this.pendingReboot = pendingReboot;
         this.systemctl = systemctl;
         this.journalctl = journalctl;
         this.controlGroups = controlGroups;
@@ -94,66 +94,67 @@ public final class SystemdBetweenSteps implements BetweenSteps {
      * (systemd.unit(5), {@code %i}).
      */
     private UnitName unit(String name) {
-        return new UnitName("etcd-agent-" + kind + "@" + program(name) + ".service");
+        return new UnitName("etcd-agent-" + kind + "@" + executableName(name) + ".service");
     }
 
     /** The executable for a step. All variants of the step that reboots the host use the same one. */
-    private static String program(String name) {
+    private static String executableName(String name) {
         return OperationRequest.isRebootHook(name) ? OperationRequest.REBOOT : name;
     }
 
     @Override
-    public Optional<String> needless(String name) throws UnitException {
-        return name.equals(OperationRequest.REBOOT_IF_REQUIRED) ? reboot.needless() : Optional.empty();
+    public Optional<String> skipReason(String name) throws UnitException {
+        return name.equals(OperationRequest.REBOOT_IF_REQUIRED) ? pendingReboot.skipReason() : Optional.empty();
     }
 
     @Override
-    public Optional<String> obstacle(String name) {
-        boolean reboots = OperationRequest.isRebootHook(name);
-        Optional<String> obstacle = files.obstacle(program(name));
-        if (obstacle.isPresent()) {
-            return obstacle.map(why -> reboots ? why + ALLOW_REBOOTS : why);
+    public Optional<String> blocker(String name) {
+        boolean isReboot = OperationRequest.isRebootHook(name);
+        Optional<String> blocker = hookDirectory.blocker(executableName(name));
+        if (blocker.isPresent()) {
+            return blocker.map(reason -> isReboot ? reason + REBOOT_HOOK_HINT : reason);
         }
-        String load;
+        String loadState;
         try {
-            load = systemctl.show(unit(name), List.of("LoadState")).getOrDefault("LoadState", "nothing");
-            if (reboots
+            loadState = systemctl.show(unit(name), List.of("LoadState")).getOrDefault("LoadState", "nothing");
+            if (isReboot
                     && !"enabled"
                             .equals(systemctl
-                                    .show(etcd, List.of("UnitFileState"))
+                                    .show(etcdUnit, List.of("UnitFileState"))
                                     .get("UnitFileState"))) {
                 // The rescue timer does not survive a reboot.
-                return Optional.of(etcd + " is not enabled, so etcd would stay down after the reboot if this agent did"
-                        + " not come back: systemctl enable " + etcd);
+                return Optional.of(
+                        etcdUnit + " is not enabled, so etcd would stay down after the reboot if this agent did"
+                                + " not come back: systemctl enable " + etcdUnit);
             }
         } catch (SystemdException e) {
             return Optional.of("it is not known whether systemd can run the step: " + e.getMessage());
         }
-        return switch (load) {
+        return switch (loadState) {
             case "loaded" -> Optional.empty();
             case "not-found" ->
                 Optional.of("systemd has no unit etcd-agent-" + kind + "@.service, which comes with this agent and runs"
                         + " the steps: install it and run 'systemctl daemon-reload'");
             default ->
-                Optional.of("systemd cannot run " + unit(name) + " (" + load + "): 'systemctl status " + unit(name)
+                Optional.of("systemd cannot run " + unit(name) + " (" + loadState + "): 'systemctl status " + unit(name)
                         + "' says why");
         };
     }
 
     @Override
-    public Step begin(String name) throws UnitException {
-        Optional<String> obstacle = obstacle(name);
-        if (obstacle.isPresent()) {
-            throw new UnitException(obstacle.get());
+    public RunningHook start(String name) throws UnitException {
+        Optional<String> blocker = blocker(name);
+        if (blocker.isPresent()) {
+            throw new UnitException(blocker.get());
         }
-        ServiceStep step = new ServiceStep(name);
-        step.clearEarlierRun();
+        SystemdHook hook = new SystemdHook(name);
+        hook.resetPreviousInvocation();
         try {
-            systemctl.start(step.unit);
+            systemctl.start(hook.unit);
         } catch (SystemdException e) {
-            throw new UnitException("the step " + name + " was not started: " + e.getMessage() + step.undoStart(), e);
+            throw new UnitException("the step " + name + " was not started: " + e.getMessage() + hook.undoStart(), e);
         }
-        return step;
+        return hook;
     }
 
     /**
@@ -163,13 +164,13 @@ public final class SystemdBetweenSteps implements BetweenSteps {
      * not found, because systemd has ended its processes.
      */
     @Override
-    public Optional<Step> left(String name) throws UnitException {
-        ServiceStep step = new ServiceStep(name);
-        Phase phase = step.phase(step.read());
-        return phase == Phase.RUNNING || phase == Phase.SUCCEEDED ? Optional.of(step) : Optional.empty();
+    public Optional<RunningHook> findRunning(String name) throws UnitException {
+        SystemdHook hook = new SystemdHook(name);
+        HookState state = hook.state(hook.readProperties());
+        return state == HookState.RUNNING || state == HookState.SUCCEEDED ? Optional.of(hook) : Optional.empty();
     }
 
-    private final class ServiceStep implements Step {
+    private final class SystemdHook implements RunningHook {
 
         private final String name;
         private final UnitName unit;
@@ -177,7 +178,7 @@ public final class SystemdBetweenSteps implements BetweenSteps {
         /** Present once the run has an id. */
         private Optional<Journalctl.Follower> output = Optional.empty();
 
-        ServiceStep(String name) {
+        SystemdHook(String name) {
             this.name = name;
             this.unit = unit(name);
         }
@@ -187,21 +188,23 @@ public final class SystemdBetweenSteps implements BetweenSteps {
             return name;
         }
 
-        private ServiceProperties read() throws UnitException {
+        private ServiceProperties readProperties() throws UnitException {
             return ServiceProperties.read(systemctl, unit, PROPERTIES);
         }
 
-        private Phase phase(ServiceProperties now) throws UnitException {
-            return switch (now.get("ActiveState")) {
+        private HookState state(ServiceProperties properties) throws UnitException {
+            return switch (properties.get("ActiveState")) {
                 // With a pending job the unit is about to start. The property is its number, and 0 or missing if there
                 // is none.
                 case "inactive" ->
-                    List.of("", "0").contains(now.values().getOrDefault("Job", "")) ? Phase.IDLE : Phase.RUNNING;
-                case "failed" -> Phase.FAILED;
-                case "active" -> now.get("SubState").equals("exited") ? Phase.SUCCEEDED : Phase.RUNNING;
+                    List.of("", "0").contains(properties.values().getOrDefault("Job", ""))
+                            ? HookState.IDLE
+                            : HookState.RUNNING;
+                case "failed" -> HookState.FAILED;
+                case "active" -> properties.get("SubState").equals("exited") ? HookState.SUCCEEDED : HookState.RUNNING;
                 // Activating, deactivating, reloading, or a state that this agent does not know: the step may be
                 // running.
-                default -> Phase.RUNNING;
+                default -> HookState.RUNNING;
             };
         }
 
@@ -209,16 +212,16 @@ public final class SystemdBetweenSteps implements BetweenSteps {
          * Resets the unit before a new run. A start has no effect on an active unit, whose state would be that of the
          * earlier run.
          */
-        void clearEarlierRun() throws UnitException {
-            Phase phase = phase(read());
+        void resetPreviousInvocation() throws UnitException {
+            HookState state = state(readProperties());
             try {
-                switch (phase) {
+                switch (state) {
                     case IDLE -> {}
                     case RUNNING ->
                         throw new UnitException(unit + " is still running: 'systemctl status " + unit
                                 + "' shows it, 'systemctl stop " + unit + "' stops it");
                     // This also ends processes that the step may have left.
-                    case SUCCEEDED -> systemctl.stop(unit, STOP_WITHIN);
+                    case SUCCEEDED -> systemctl.stop(unit, STOP_TIMEOUT);
                     case FAILED -> systemctl.resetFailed(unit);
                 }
             } catch (SystemdException e) {
@@ -233,7 +236,7 @@ public final class SystemdBetweenSteps implements BetweenSteps {
          */
         String undoStart() {
             try {
-                systemctl.stop(unit, STOP_WITHIN);
+                systemctl.stop(unit, STOP_TIMEOUT);
                 return "";
             } catch (SystemdException e) {
                 return "; it may still run, see 'systemctl status " + unit + "', because it could not be stopped: "
@@ -242,34 +245,33 @@ public final class SystemdBetweenSteps implements BetweenSteps {
         }
 
         @Override
-        public List<String> newLines() throws UnitException {
+        public List<String> readNewLines() throws UnitException {
             if (output.isEmpty()) {
-                output = Optional.of(read().get("InvocationID"))
-                        .filter(run -> !run.isEmpty())
+                output = Optional.of(readProperties().get("InvocationID"))
+                        .filter(invocationId -> !invocationId.isEmpty())
                         .map(journalctl::follow);
             }
             try {
                 return output.isEmpty()
                         ? List.of()
-                        : output.get().newLines().stream()
-                                .map(BetweenSteps::printable)
-                                .toList();
+                        : output.get().newLines().stream().map(Hooks::sanitize).toList();
             } catch (SystemdException e) {
                 throw new UnitException("the output of the step " + name + " cannot be read: " + e.getMessage(), e);
             }
         }
 
         @Override
-        public Optional<Ended> ended() throws UnitException {
-            ServiceProperties now = read();
-            Phase phase = phase(now);
-            if (phase == Phase.IDLE && OperationRequest.isRebootHook(name)) {
-                return Optional.of(new Ended(true, "stopped, as all services are when the host goes down"));
+        public Optional<HookResult> result() throws UnitException {
+            ServiceProperties properties = readProperties();
+            HookState state = state(properties);
+            if (state == HookState.IDLE && OperationRequest.isRebootHook(name)) {
+                return Optional.of(new HookResult(true, "stopped, as all services are when the host goes down"));
             }
-            return switch (phase) {
+            return switch (state) {
                 case RUNNING -> Optional.empty();
-                case SUCCEEDED -> Optional.of(new Ended(true, "exit status 0"));
-                case FAILED -> Optional.of(failed(failure(now.get("Result"), now.get("ExecMainStatus"))));
+                case SUCCEEDED -> Optional.of(new HookResult(true, "exit status 0"));
+                case FAILED ->
+                    Optional.of(failed(describeFailure(properties.get("Result"), properties.get("ExecMainStatus"))));
                 case IDLE ->
                     Optional.of(failed("its result is not known: systemd is not running it and has kept no result, as"
                             + " after a stop by somebody else, a reboot, or when RemainAfterExit=yes was removed from"
@@ -277,11 +279,11 @@ public final class SystemdBetweenSteps implements BetweenSteps {
             };
         }
 
-        private Ended failed(String words) {
-            return new Ended(false, words + " (output: 'journalctl -u " + unit + "')");
+        private HookResult failed(String message) {
+            return new HookResult(false, message + " (output: 'journalctl -u " + unit + "')");
         }
 
-        private static String failure(String result, String status) {
+        private static String describeFailure(String result, String status) {
             return switch (result) {
                 case "exit-code" ->
                     "203".equals(status)
@@ -301,18 +303,18 @@ public final class SystemdBetweenSteps implements BetweenSteps {
          * that operators can see it.
          */
         @Override
-        public void end(Duration deadline) throws UnitException {
-            String said = "systemctl stop reported success";
+        public void stop(Duration timeout) throws UnitException {
+            String stopOutcome = "systemctl stop reported success";
             try {
-                systemctl.stop(unit, deadline);
+                systemctl.stop(unit, timeout);
             } catch (SystemdException e) {
-                said = String.valueOf(e.getMessage());
+                stopOutcome = String.valueOf(e.getMessage());
             }
-            ServiceProperties now = read();
-            Phase phase = phase(now);
-            if ((phase != Phase.IDLE && phase != Phase.FAILED) || now.hasProcesses(controlGroups)) {
-                throw new UnitException("the step " + name + " was not stopped, or left processes behind: " + said
-                        + "; 'systemctl status " + unit + "' shows them");
+            ServiceProperties properties = readProperties();
+            HookState state = state(properties);
+            if ((state != HookState.IDLE && state != HookState.FAILED) || properties.hasProcesses(controlGroups)) {
+                throw new UnitException("the step " + name + " was not stopped, or left processes behind: "
+                        + stopOutcome + "; 'systemctl status " + unit + "' shows them");
             }
         }
     }
