@@ -94,7 +94,7 @@ final class OperationCommands {
             footer = {
                 "  etcd-agentctl restart --dry-run",
                 "  etcd-agentctl restart --reason 'new certificates'",
-                "  etcd-agentctl restart --between upgrade-etcd --reason 'etcd 3.5.21'",
+                "  etcd-agentctl restart --hook upgrade-etcd --reason 'etcd 3.5.21'",
                 "  etcd-agentctl restart --reboot --reason 'new kernel'"
             })
     static final class RestartCommand extends StoppingCommand {

@@ -49,15 +49,15 @@ final class RequestOptions {
     static final class HookOptions {
 
         @Option(
-                names = "--between",
+                names = "--hook",
                 paramLabel = "NAME",
-                description = "Run the executable /etc/etcd-agent/between.d/NAME as root while etcd is down; if it"
+                description = "Run the executable /etc/etcd-agent/hooks.d/NAME as root while etcd is down; if it"
                         + " fails, etcd is started anyway, but the restart counts as failed")
         private @Nullable String hook;
 
         @Option(
                 names = "--reboot",
-                description = "Reboot the host while etcd is down (no --between); root must allow it: see REBOOTS in"
+                description = "Reboot the host while etcd is down (no --hook); root must allow it: see REBOOTS in"
                         + " etcd-agent(8)")
         private boolean reboot;
 
@@ -68,7 +68,7 @@ final class RequestOptions {
         @Nullable
         String name() throws CommandException {
             if (reboot && hook != null) {
-                throw CommandException.usage("--between and --reboot cannot be used together");
+                throw CommandException.usage("--hook and --reboot cannot be used together");
             }
             if (ifRequired && !reboot) {
                 throw CommandException.usage("--if-required needs --reboot");

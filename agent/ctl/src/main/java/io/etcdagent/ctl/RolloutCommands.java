@@ -42,7 +42,7 @@ final class RolloutCommands {
             footer = {
                 "  etcd-agentctl rolling-restart --dry-run",
                 "  etcd-agentctl rolling-restart --reason 'new certificates'",
-                "  etcd-agentctl rolling-restart --between upgrade-etcd --reason 'etcd 3.5.21'",
+                "  etcd-agentctl rolling-restart --hook upgrade-etcd --reason 'etcd 3.5.21'",
                 "  etcd-agentctl rolling-restart --reboot --if-required --reason 'new kernel'"
             })
     static final class RollingRestartCommand implements Subcommand {

@@ -217,7 +217,7 @@ final class RolloutText {
 
     /** Who requested it, when, and with which options. */
     private static String request(RolloutView rollout) {
-        String options = prefixed(" --between ", rollout.hook())
+        String options = prefixed(" --hook ", rollout.hook())
                 + prefixed(" --if-version-older-than ", rollout.ifVersionOlderThan())
                 + (rollout.failureBudget() == 0 ? "" : " --failure-budget " + rollout.failureBudget());
         return "requested by " + rollout.requestedBy() + " at " + rollout.createdAt()
@@ -307,7 +307,7 @@ final class RolloutText {
     private static FollowUpCommand repeatCommand(RolloutView rollout, String members) {
         FollowUpCommand command = new FollowUpCommand("etcd-agentctl rolling-restart").option("--members", members);
         if (!OperationRequest.isRebootHook(rollout.hook())) {
-            command.option("--between", rollout.hook());
+            command.option("--hook", rollout.hook());
         } else if (OperationRequest.REBOOT.equals(rollout.hook())) {
             command.flag("--reboot");
         } else {

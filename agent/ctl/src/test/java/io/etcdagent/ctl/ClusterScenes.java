@@ -311,7 +311,7 @@ final class ClusterScenes {
                 Stream.of(
                         // A message that is repeated within a phase is printed once.
                         scene(
-                                "restart --reason 'new certificates' --between upgrade --settle 2s --override no-alarm",
+                                "restart --reason 'new certificates' --hook upgrade --settle 2s --override no-alarm",
                                 begun,
                                 lines(queued, again, stops, done)),
                         scene("restart -o json", begun, lines(queued, done)),
@@ -342,7 +342,7 @@ final class ClusterScenes {
                         scene("restart", begun, brokenLines(stops), problem(404, "urn:x", "Not found", "none"))),
                 mistakes(
                         "restart --override no-alarm",
-                        "restart --between upgrade --reboot",
+                        "restart --hook upgrade --reboot",
                         "restart --if-required",
                         "restart --settle soon",
                         "restart --timeout -1s"));
@@ -387,7 +387,7 @@ final class ClusterScenes {
                 mistakes(
                         "stop --override no-alarm",
                         "stop --override no-alarm --reason=",
-                        "stop --between wipe",
+                        "stop --hook wipe",
                         "stop --settle 2s",
                         "start --override settled",
                         "start --dry-run"));

@@ -82,7 +82,7 @@ class FollowUpCommandTest extends CtlFixture {
                         .withAllowOutage(true)
                         .withOverrides(List.of("caught-up"))
                         .withReason("TEXT"),
-                followUp(refusal, "restart", "--between", "upgrade"));
+                followUp(refusal, "restart", "--hook", "upgrade"));
     }
 
     @Test

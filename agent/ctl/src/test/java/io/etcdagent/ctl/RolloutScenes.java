@@ -109,7 +109,7 @@ final class RolloutScenes {
                 scene("rolling-restart -y --detach -o json", DECLARED),
                 scene(
                         "rolling-restart -y --members 'etcd-1, 2f' --if-version-older-than 3.5.21"
-                                + " --failure-budget 2 --between upgrade --settle 10s",
+                                + " --failure-budget 2 --hook upgrade --settle 10s",
                         json(202, ROLLED),
                         lines(ROLLED)));
     }
@@ -137,7 +137,7 @@ final class RolloutScenes {
                 Stream.of(
                         scene("rolling-restart --members etcd-3,1f", plan, DECLARED, lines(ROLLED))
                                 .typing("y"),
-                        scene("rolling-restart --between upgrade", step).typing(""),
+                        scene("rolling-restart --hook upgrade", step).typing(""),
                         scene("rolling-restart", shut).typing("y")),
                 mistakes(
                         "rolling-restart",
