@@ -205,7 +205,7 @@ time.sleep(60)"
 case_start_log_elsewhere() {
     settings ETCD_NAME=e1 ETCD_LOGGER=zap ETCD_LOG_OUTPUTS=/var/lib/etcd/etcd.log ETCD_LISTEN_PEER_URLS=http://10.77.0.77:2380
     boots
-    diagnoses "by the file that etcd logs to" 'address-not-here'
+    diagnoses "by the file that etcd logs to" 'address-not-available'
 }
 
 # systemd/systemd#2913, coreos/go-systemd#314

@@ -1091,6 +1091,18 @@ components:
         remedy: { type: string, description: "What would clear it, absent when it passed." }
         overridden: { type: boolean, description: Whether the gate failed but was overridden. }
         retryWith: { $ref: "#/components/schemas/RetryOption", description: "Absent if no option bypasses the gate, or if bypassing it is not advisable." }
+        causedBy: { type: string, description: "The name of the gate whose failure explains this one. If that gate failed too, a client can omit this one." }
+
+    GateId:
+      description: The gate names of this version. Later versions may add more, so `GateView.name` is an open string.
+      type: string
+      enum:
+        [unit-known, cluster-reachable, all-members-started, others-healthy, quorum-without-me, no-alarm,
+         no-learner-joining, one-leader, caught-up, no-other-disruption, lock-held, same-member, peer-tls, disk-space,
+         next-start, unit-active, restarted, local-linearizable-read, applied-caught-up, same-members, data-not-behind,
+         settled, member-identified, member-dead, join-settings, data-directory, data-unusable, no-quorum, members-lost,
+         data-source, intact-data, wal-applied, latest-data, confirmed, no-space-alarm, no-other-alarm,
+         all-members-healthy, lock-free, every-member-healthy, every-agent-present, hook-runnable, no-other-rollout]
 
     RetryOption:
       description: An etcd-agentctl option that lets the same command pass a gate.
@@ -1145,6 +1157,22 @@ components:
           items: { type: string }
         avoid: { type: string, description: Actions to avoid. }
         recovery: { $ref: "#/components/schemas/RecoveryAdvice" }
+
+    DiagnosisId:
+      description: The diagnosis IDs of this version. Later versions may add more, so `FindingView.id` is an open string.
+      type: string
+      enum:
+        [stopped-for-maintenance, unit-masked, unit-unusable, wiped, unit-setup-failed, killed, start-timed-out,
+         start-limit, stopped, changed-since-exit, stray-member, data-dir-not-set, data-dir-missing, rolled-back,
+         wal-inconsistent, wal-corrupt, wal-missing, database-behind-snapshot, data-unreadable, disk-full, disk-failing,
+         database-locked, database-corrupt, corrupt-at-start, port-in-use, address-not-available,
+         certificate-and-key-swapped, no-certificate-for-https, wal-dir-is-mount-point, tls-files,
+         name-not-in-initial-cluster, peer-url-not-in-initial-cluster, host-not-found, v2-leftovers, version-too-old,
+         removal-applied-twice, removed, initial-cluster-mismatch, peer-url-mismatch, bootstrap-peers-unreachable,
+         two-clusters, lost-writes, ca-not-reloaded, cluster-id-mismatch, member-id-mismatch, member-not-started,
+         certificate-expired, certificate-authority, certificate-names, tls-rejected, no-quorum, quorum-unknown,
+         corrupt, no-space, clock-drift, peer-unreachable, slow-disk, settings-rejected, crashed-loading-data,
+         unknown-error, next-start, cluster-replaced, cluster-rebuilt]
 
     RecoveryAdvice:
       description: |

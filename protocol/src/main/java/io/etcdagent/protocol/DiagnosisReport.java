@@ -48,7 +48,12 @@ public record DiagnosisReport(
             List<String> reasons,
             List<String> nextSteps,
             String avoid,
-            RecoveryAdvice recovery) {}
+            RecoveryAdvice recovery) {
+
+        public boolean is(DiagnosisId candidate) {
+            return id.equals(candidate.wireName());
+        }
+    }
 
     /** Whether {@code recover}, which replaces the member, helps with a finding. */
     public enum RecoveryAdvice implements WireEnum {

@@ -8,6 +8,7 @@ import io.etcdagent.ctl.terminal.Color;
 import io.etcdagent.ctl.terminal.Table;
 import io.etcdagent.ctl.terminal.Terminal;
 import io.etcdagent.protocol.FileSize;
+import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.LockView.DisruptionView;
 import io.etcdagent.protocol.OperationEvent;
@@ -225,7 +226,7 @@ final class OperationCommands {
          */
         private static void requireOthersHealthy(EtcdAgentCtl ctl) throws AgentException, CommandException {
             for (GateView gate : ctl.agent().gates().gates()) {
-                if (gate.name().equals("others-healthy") && !gate.passed()) {
+                if (gate.is(GateId.OTHERS_HEALTHY) && !gate.passed()) {
                     throw new CommandException(
                             ExitCode.REFUSED,
                             "do not reboot this host now. " + gate.evidence(),
@@ -359,7 +360,7 @@ final class OperationCommands {
                         + " of the cluster. To take a healthy cluster back to a backup, stop etcd on the other hosts.",
                 "Bumps the revision, so that clients that watch etcd, such as Kubernetes, need no restart; says so if"
                         + " the installed etcd is too old for that.",
-                "You can override these gates: members-lost, intact-data, wal-applied, newest-data, no-alarm, settled."
+                "You can override these gates: members-lost, intact-data, wal-applied, latest-data, no-alarm, settled."
             },
             footer = {
                 "  etcd-agentctl rebuild --dry-run",

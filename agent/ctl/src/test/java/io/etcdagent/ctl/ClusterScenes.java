@@ -48,6 +48,7 @@ import io.etcdagent.protocol.DiagnosisReport;
 import io.etcdagent.protocol.DiagnosisReport.FindingView;
 import io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice;
 import io.etcdagent.protocol.DiagnosisReport.RuledOutView;
+import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.GatesReport;
 import io.etcdagent.protocol.HealthReport;
@@ -462,7 +463,7 @@ final class ClusterScenes {
     private static Stream<Scene> recover() {
         Operation recover = new Operation(OperationKind.RECOVER);
         Script begun = recover.begun();
-        GateView dead = new GateView("member-dead", true, true, "etcd-1 is dead.", null, false);
+        GateView dead = new GateView(GateId.MEMBER_DEAD, true, true, "etcd-1 is dead.", null, false);
         OperationEvent removes = recover.event(1, RUNNING, REMOVE, "would remove member " + ID_1 + " from the cluster");
         Script plan = lines(
                 removes,
@@ -505,7 +506,7 @@ final class ClusterScenes {
                 scene("rebuild", begun, rebuild.ended(OperationState.REFUSED, CLEANUP, BLOCKED, SHUT))
                         .typing("cdf818194e3a8c32"),
                 scene(
-                        "rebuild --confirm cdf818194e3a8c32 --override newest-data --reason 'its disk is gone'",
+                        "rebuild --confirm cdf818194e3a8c32 --override latest-data --reason 'its disk is gone'",
                         begun,
                         done),
                 // Without a terminal and without the name.

@@ -3,6 +3,7 @@ package io.etcdagent.ctl;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 
+import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.GateView.RetryOption;
 import io.etcdagent.protocol.OperationKind;
@@ -24,7 +25,7 @@ import org.junit.jupiter.api.Timeout;
 class FollowUpCommandTest extends CtlFixture {
 
     private static GateView failed(String name, @Nullable RetryOption retry) {
-        return new GateView(name, false, false, "Evidence.", "Remedy", false, retry);
+        return new GateView(name, false, false, "Evidence.", "Remedy", false, retry, null);
     }
 
     private static Script ended(OperationState state, GateView... gates) {
@@ -47,7 +48,7 @@ class FollowUpCommandTest extends CtlFixture {
         OperationRequest request = followUp(
                 ended(
                         OperationState.REFUSED,
-                        failed("newest-data", RetryOption.override("newest-data")),
+                        failed("latest-data", RetryOption.override(GateId.LATEST_DATA)),
                         failed("confirmed", new RetryOption("--confirm", "1f"))),
                 "--timeout=20s",
                 "rebuild",
@@ -63,7 +64,7 @@ class FollowUpCommandTest extends CtlFixture {
                 OperationRequest.of(OperationKind.REBUILD)
                         .withBackup("/srv/it's a $(backup).db")
                         .withCluster("1f")
-                        .withOverrides(List.of("intact-data", "newest-data"))
+                        .withOverrides(List.of("intact-data", "latest-data"))
                         .withReason("--dry-run; \"lost\"")
                         .withSettleSeconds(5.0),
                 request);
@@ -73,7 +74,7 @@ class FollowUpCommandTest extends CtlFixture {
     void followsARefusalThatNeverBecameAnOperation() throws Exception {
         List<GateView> gates = List.of(
                 failed("quorum-without-me", new RetryOption("--allow-outage", null)),
-                failed("caught-up", RetryOption.override("caught-up")));
+                failed("caught-up", RetryOption.override(GateId.CAUGHT_UP)));
         Script refusal = ScriptedAgent.problem(409, new Problem("urn:x", "Refused", 409, "refused", gates));
 
         assertEquals(
@@ -87,7 +88,8 @@ class FollowUpCommandTest extends CtlFixture {
 
     @Test
     void aSuccessfulDryRunOfARebuildPrintsTheRealCommand() throws Exception {
-        GateView confirmed = new GateView("confirmed", true, true, "", null, false, new RetryOption("--confirm", "1f"));
+        GateView confirmed = new GateView(
+                GateId.CONFIRMED.wireName(), true, true, "", null, false, new RetryOption("--confirm", "1f"), null);
 
         assertEquals(
                 OperationRequest.of(OperationKind.REBUILD).withBackup("b.db").withCluster("1f"),
@@ -99,7 +101,7 @@ class FollowUpCommandTest extends CtlFixture {
         agent(ended(
                 OperationState.REFUSED,
                 failed("no-quorum", null),
-                failed("newest-data", RetryOption.override("newest-data"))));
+                failed("latest-data", RetryOption.override(GateId.LATEST_DATA))));
 
         assertFalse(ctl("rebuild", "--confirm", "1f").out().contains("--override"));
     }

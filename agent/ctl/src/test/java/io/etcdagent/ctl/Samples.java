@@ -1,5 +1,6 @@
 package io.etcdagent.ctl;
 
+import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.HealthReport.ClusterHealth;
@@ -39,18 +40,19 @@ public final class Samples {
     public static final String ID_2 = "9bf1b35fc7761a23";
     public static final String ID_3 = "d4a2f0cde4fe6d1";
 
-    public static final GateView OPEN = new GateView("one-leader", true, true, "all agree on " + ID_1, null, false);
+    public static final GateView OPEN =
+            new GateView(GateId.ONE_LEADER, true, true, "all agree on " + ID_1, null, false);
     public static final GateView SHUT = new GateView(
-            "others-healthy",
+            GateId.OTHERS_HEALTHY,
             true,
             false,
             "etcd-3 (" + ID_3 + ") does not answer",
             "on its host: systemctl start etcd",
             false);
     public static final GateView SOFT =
-            new GateView("no-alarm", false, false, "NOSPACE on etcd-2", "etcdctl alarm disarm", false);
+            new GateView(GateId.NO_ALARM, false, false, "NOSPACE on etcd-2", "etcdctl alarm disarm", false);
     public static final GateView OVERRIDDEN =
-            new GateView("no-alarm", false, true, "NOSPACE on etcd-2", "etcdctl alarm disarm", true);
+            new GateView(GateId.NO_ALARM, false, true, "NOSPACE on etcd-2", "etcdctl alarm disarm", true);
 
     public static final MemberHealth LEADER = new MemberHealth(
             ID_1,

@@ -4,6 +4,7 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.gates.StartGates;
+import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationState;
@@ -67,7 +68,7 @@ final class AgentsCheckNextStartTest {
                     () -> agent.client().operation(start),
                     view -> view.state() == OperationState.FAILED);
 
-            assertTrue(ended.gates().stream().anyMatch(gate -> gate.name().equals("unit-active")), ended::toString);
+            assertTrue(ended.gates().stream().anyMatch(gate -> gate.is(GateId.UNIT_ACTIVE)), ended::toString);
             agent.startEtcdAgain();
             agents.awaitNothingHeld();
             agents.awaitHealthy();

@@ -13,9 +13,9 @@ import io.etcdagent.daemon.etcd.LeaseId;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.RawStubs;
 import io.etcdagent.daemon.etcd.Transaction;
-import io.etcdagent.daemon.gates.DiskSpaceGate;
 import io.etcdagent.daemon.testing.TestConnections;
 import io.etcdagent.protocol.AlarmsView.AlarmView;
+import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.HealthReport.CheckState;
 import io.etcdagent.protocol.OperationEvent;
@@ -291,8 +291,7 @@ final class AgentsClearAlarmsTest {
         killed.awaitReady();
         assertEquals("NOSPACE", alarms().get(0).alarm());
         // The restarted agent cannot report its disk space under the alarm, so its own member is left to it.
-        assertTrue(clear(agents.get(2)).gates().stream()
-                .allMatch(gate -> gate.name().equals(DiskSpaceGate.NAME)));
+        assertTrue(clear(agents.get(2)).gates().stream().allMatch(gate -> gate.is(GateId.DISK_SPACE)));
         if (!alarms().isEmpty()) {
             assertEquals(OperationState.SUCCEEDED, clear(killed).state());
         }
@@ -313,7 +312,7 @@ final class AgentsClearAlarmsTest {
 
         assertEquals(OperationState.FAILED, first.state(), first.message());
         assertEquals(
-                List.of(DiskSpaceGate.NAME, DiskSpaceGate.NAME),
+                List.of(GateId.DISK_SPACE.wireName(), GateId.DISK_SPACE.wireName()),
                 first.gates().stream().map(GateView::name).toList());
         assertTrue(connections.to(agents.get(1).endpoint()).status(SOON).dbSize() > QUOTA / 2);
         Object rewritten = backendFile(agents.get(0));

@@ -100,7 +100,7 @@ final class AgentsRebuildClusterTest {
         second.startEtcdAgain();
 
         assertSucceeded(second.end(
-                ordered(second, overriding(rebuild(clusterName()), "members-lost", "wal-applied", "newest-data"))));
+                ordered(second, overriding(rebuild(clusterName()), "members-lost", "wal-applied", "latest-data"))));
         points.disarm();
         OperationView ended = first.end(held);
 
@@ -173,7 +173,7 @@ final class AgentsRebuildClusterTest {
 
         Path snapshot = first.stateDirectory().resolve("snapshots").resolve(recovery + ".db");
         assertSucceeded(first.end(ordered(
-                first, overriding(rebuild(clusterName(), snapshot.toString()), "members-lost", "newest-data"))));
+                first, overriding(rebuild(clusterName(), snapshot.toString()), "members-lost", "latest-data"))));
 
         assertEquals("a value", valueAt(first));
         assertEquals(1, members());
@@ -185,7 +185,7 @@ final class AgentsRebuildClusterTest {
         String backup = backUp();
         second.breakEtcd();
         third.breakEtcd();
-        OperationRequest request = overriding(rebuild(clusterName(), backup), "members-lost", "newest-data");
+        OperationRequest request = overriding(rebuild(clusterName(), backup), "members-lost", "latest-data");
         assertSucceeded(first.end(ordered(first, request)));
         Etcdctl etcd = new Etcdctl(first.endpoint());
         write(first, 20);
@@ -226,11 +226,11 @@ final class AgentsRebuildClusterTest {
         OperationRequest request = rebuild(clusterName(), backUp());
         write(first, 3);
         awaitHighWaterMark();
-        assertRefusedBy(request, "no-quorum", "newest-data");
+        assertRefusedBy(request, "no-quorum", "latest-data");
         second.breakEtcd();
         third.breakEtcd();
-        assertRefusedBy(request, "newest-data");
-        assertSucceeded(first.end(ordered(first, overriding(request, "newest-data"))));
+        assertRefusedBy(request, "latest-data");
+        assertSucceeded(first.end(ordered(first, overriding(request, "latest-data"))));
 
         second.startEtcdAgain();
         String oldCluster = second.client().health().cluster().id();
@@ -257,14 +257,14 @@ final class AgentsRebuildClusterTest {
             Commands.run(List.of(
                     "sh", "-c", "kill -STOP " + agent.etcd().orElseThrow().pid()));
         }
-        assertRefusedBy(overriding(rebuild(clusterName()), "newest-data", "members-lost"), "no-quorum");
+        assertRefusedBy(overriding(rebuild(clusterName()), "latest-data", "members-lost"), "no-quorum");
 
         second.breakEtcd();
         third.breakEtcd();
         byte[] bytes = Files.readAllBytes(backup);
         bytes[bytes.length - 1] ^= 1;
         Files.write(backup, bytes);
-        assertRefusedBy(overriding(rebuild(clusterName(), backup.toString()), "newest-data"), "intact-data");
+        assertRefusedBy(overriding(rebuild(clusterName(), backup.toString()), "latest-data"), "intact-data");
 
         assertEquals(pid, first.etcd().orElseThrow().pid());
     }
@@ -280,12 +280,12 @@ final class AgentsRebuildClusterTest {
         awaitHighWaterMark(second);
         second.breakEtcd();
         third.breakEtcd();
-        assertRefusedBy(overriding(rebuild(clusterName()), "wal-applied"), "newest-data");
+        assertRefusedBy(overriding(rebuild(clusterName()), "wal-applied"), "latest-data");
 
         // As after a power failure, which loses the backend's last batch.
         Files.copy(earlier, backend, StandardCopyOption.REPLACE_EXISTING);
         FileTree before = FileTree.of(first.dataDirectory());
-        assertRefusedBy(overriding(rebuild(clusterName()), "newest-data"), "wal-applied");
+        assertRefusedBy(overriding(rebuild(clusterName()), "latest-data"), "wal-applied");
 
         assertEquals(before, FileTree.of(first.dataDirectory()));
     }
@@ -299,7 +299,7 @@ final class AgentsRebuildClusterTest {
         third.breakEtcd();
         FaultPoints points = FaultPoints.of(first);
         points.arm("move-aside.after");
-        String operation = first.order(overriding(rebuild(clusterName()), "newest-data"));
+        String operation = first.order(overriding(rebuild(clusterName()), "latest-data"));
         points.awaitReached();
         first.kill();
         points.disarm();

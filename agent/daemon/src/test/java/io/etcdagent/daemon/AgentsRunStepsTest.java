@@ -72,7 +72,7 @@ final class AgentsRunStepsTest {
                 AgentProblemException.class, () -> agent.declare(RolloutRequest.restart("a test", "nosuch", null)));
         assertEquals(409, refused.problem().status());
         assertTrue(
-                refused.problem().detail().contains("step-can-run"),
+                refused.problem().detail().contains("hook-runnable"),
                 refused.problem().detail());
     }
 }

@@ -6,6 +6,7 @@ import static org.junit.jupiter.api.Assertions.assertTimeoutPreemptively;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.protocol.AlarmsView;
+import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.LockView;
 import io.etcdagent.protocol.OperationEvent;
@@ -137,7 +138,7 @@ class AgentClientTest {
 
     @Test
     void aProblemHasItsKindGatesAndConflict() throws Exception {
-        GateView gate = new GateView("others-healthy", true, false, "etcd-2 is down", "start it", false);
+        GateView gate = new GateView(GateId.OTHERS_HEALTHY, true, false, "etcd-2 is down", "start it", false);
         ConflictView conflict = new ConflictView("op-0", "restart", "running", "/v1/operations/op-0");
         agent(
                 ScriptedAgent.problem(

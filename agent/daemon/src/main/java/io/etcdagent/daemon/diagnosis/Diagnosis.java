@@ -6,13 +6,14 @@ import io.etcdagent.daemon.diagnosis.Failure.Kind;
 import io.etcdagent.daemon.diagnosis.Failure.Severity;
 import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberId;
+import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.DiagnosisReport;
 import io.etcdagent.protocol.DiagnosisReport.FindingView;
 import io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice;
 import io.etcdagent.protocol.DiagnosisReport.RuledOutView;
 import java.util.ArrayList;
 import java.util.Comparator;
-import java.util.HashMap;
+import java.util.EnumMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -45,7 +46,7 @@ final class Diagnosis {
     private Diagnosis() {}
 
     static DiagnosisReport of(Evidence evidence) {
-        Map<String, String> logged = logged(evidence.log().relevantRun());
+        Map<DiagnosisId, String> logged = logged(evidence.log().relevantRun());
         Optional<String> exitLine = ExitEvidence.line(evidence).map(line -> EtcdLog.cut(line, 0, 0));
         List<Found> found = new ArrayList<>();
         List<RuledOutView> ruledOut = new ArrayList<>();
@@ -73,7 +74,7 @@ final class Diagnosis {
                                 .map(Outcome::words)
                                 .findFirst());
                 if (objection.isPresent()) {
-                    ruledOut.add(new RuledOutView(failure.id(), line.get(), objection.get()));
+                    ruledOut.add(new RuledOutView(failure.id().wireName(), line.get(), objection.get()));
                 } else {
                     found.add(new Found(failure, line, needs, false));
                 }
@@ -126,8 +127,8 @@ final class Diagnosis {
     }
 
     /** The newest line that mentions a failure, by the failure's id. */
-    private static Map<String, String> logged(EtcdRun run) {
-        Map<String, String> logged = new HashMap<>();
+    private static Map<DiagnosisId, String> logged(EtcdRun run) {
+        Map<DiagnosisId, String> logged = new EnumMap<>(DiagnosisId.class);
         for (String line : run.sinceMembershipChange()) {
             FailureCatalogue.mentionedIn(line)
                     .ifPresent(found -> logged.put(found.failure().id(), EtcdLog.cut(line, found.from(), found.to())));
@@ -167,7 +168,7 @@ final class Diagnosis {
                     : RecoveryAdvice.OPERATOR_DECISION;
         }
         return new FindingView(
-                failure.id(),
+                failure.id().wireName(),
                 evidence.named(failure.meaning()),
                 found.line().orElse(null),
                 List.copyOf(reasons),

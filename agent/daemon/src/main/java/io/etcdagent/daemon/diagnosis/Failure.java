@@ -1,6 +1,7 @@
 package io.etcdagent.daemon.diagnosis;
 
 import io.etcdagent.daemon.diagnosis.Evidence.Condition;
+import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice;
 import java.util.ArrayList;
 import java.util.List;
@@ -26,7 +27,7 @@ import java.util.stream.Stream;
  * @param recovery whether replacing the member repairs the failure, if all that it needs is seen to hold
  */
 record Failure(
-        String id,
+        DiagnosisId id,
         Severity severity,
         Kind kind,
         List<Pattern> logs,
@@ -78,7 +79,7 @@ record Failure(
 
     /** Builds a failure for the catalogue. {@link #avoid} is the last step. */
     static final class Draft {
-        private final String id;
+        private final DiagnosisId id;
         private final Severity severity;
         private final List<Pattern> logs = new ArrayList<>();
         private final List<Advice> next = new ArrayList<>();
@@ -90,7 +91,7 @@ record Failure(
         private String meaning = "";
         private String why = "";
 
-        Draft(String id, Severity severity) {
+        Draft(DiagnosisId id, Severity severity) {
             this.id = id;
             this.severity = severity;
         }

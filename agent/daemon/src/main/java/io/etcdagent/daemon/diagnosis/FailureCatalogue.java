@@ -20,6 +20,7 @@ import io.etcdagent.daemon.cluster.RollbackDetector;
 import io.etcdagent.daemon.cluster.TlsAdvice;
 import io.etcdagent.daemon.diagnosis.Failure.Draft;
 import io.etcdagent.daemon.diagnosis.Failure.Severity;
+import io.etcdagent.protocol.DiagnosisId;
 import java.util.List;
 import java.util.Optional;
 import java.util.regex.Matcher;
@@ -50,7 +51,7 @@ final class FailureCatalogue {
 
     static final List<Failure> ALL = List.of(
             // --- The unit: etcd is not run, or not allowed to run ---
-            failure("stopped-on-purpose", FATAL)
+            failure(DiagnosisId.STOPPED_FOR_MAINTENANCE, FATAL)
                     .kind(UNIT_STATE)
                     .provenBy(Evidence::stoppedOnPurpose)
                     .means("{member} is down because it was stopped on purpose, through this agent.")
@@ -58,20 +59,20 @@ final class FailureCatalogue {
                     .next("Finish the maintenance.")
                     .thenStart()
                     .avoid("Do not start {unit} by hand: its disruption record would stay.", NOT_RECOMMENDED),
-            failure("unit-masked", FATAL)
+            failure(DiagnosisId.UNIT_MASKED, FATAL)
                     .provenBy(unitFailure("is masked"))
                     .means("{unit} is masked, so nobody can start it.")
                     .next("Find out who masked it and why; then: systemctl unmask {unit}")
                     .thenStart()
                     .avoid("Do not unmask it while somebody works on its data.", NOT_RECOMMENDED),
-            failure("unit-unusable", FATAL)
+            failure(DiagnosisId.UNIT_UNUSABLE, FATAL)
                     .provenBy(unitFailure("systemd has no unit", "systemd could not load"))
                     .means("systemd has no usable unit {unit}.")
                     .next("systemctl status {unit}")
                     .next("If another unit runs it, set ETCD_AGENT_UNIT in /etc/default/etcd-agent; restart etcd-agent")
                     .avoid("Do not start etcd beside its unit.", NOT_RECOMMENDED),
             // Before everything that only another start can disprove, because this member must not be started.
-            failure("wiped", FATAL)
+            failure(DiagnosisId.WIPED, FATAL)
                     .logs("tocommit\\(\\d+\\) is out of range \\[lastIndex\\(0\\)\\]")
                     .logs("member [0-9a-f]+ has already been bootstrapped")
                     .needs(Evidence::notServing, DiskEvidence::noHistory, not(Evidence::calledByAnotherId))
@@ -83,14 +84,14 @@ final class FailureCatalogue {
                     .avoid(
                             "Do not start etcd: without its data it could bootstrap an empty cluster, or vote twice.",
                             RECOMMENDED),
-            failure("unit-not-set-up", FATAL)
+            failure(DiagnosisId.UNIT_SETUP_FAILED, FATAL)
                     .provenBy(Evidence::unitNotSetUp)
                     .means("systemd could not run etcd at all, so etcd has logged nothing.")
                     .next("Correct that setting, or create what it names: systemctl cat {unit}")
                     .next("Reload the unit: systemctl daemon-reload")
                     .thenStart()
                     .avoid(DATA_IS_GOOD, NOT_RECOMMENDED),
-            failure("killed", BLOCKING)
+            failure(DiagnosisId.KILLED, BLOCKING)
                     .kind(UNIT_STATE)
                     .provenBy(Evidence::unitKilled)
                     .means("{member} is down because somebody or the kernel killed its process.")
@@ -98,7 +99,7 @@ final class FailureCatalogue {
                     .next("Find out who: journalctl -k --grep 'out of memory|oom' -n 20; {status}")
                     .thenStart()
                     .avoid("Do not touch {data}: it is not damaged when etcd is killed.", NOT_RECOMMENDED),
-            failure("start-timed-out", IMPAIRING)
+            failure(DiagnosisId.START_TIMED_OUT, IMPAIRING)
                     .kind(UNIT_STATE)
                     .provenBy(unitResult("timeout"))
                     .means("systemd gave up waiting for {unit} to be ready.")
@@ -106,7 +107,7 @@ final class FailureCatalogue {
                     .next("If other members are down too, on their hosts: etcd-agentctl diagnose")
                     .thenStart()
                     .avoid("Do not wipe anything because of this.", NOT_RECOMMENDED),
-            failure("start-limit", IMPAIRING)
+            failure(DiagnosisId.START_LIMIT, IMPAIRING)
                     .kind(UNIT_STATE)
                     .provenBy(unitResult("start-limit-hit"))
                     .means("systemd no longer starts {unit}: it exited too often in too short a time.")
@@ -114,14 +115,14 @@ final class FailureCatalogue {
                     .next("Fix the cause: {log}")
                     .thenStart()
                     .avoid("Do not raise StartLimitBurst= to get past it.", NOT_RECOMMENDED),
-            failure("stopped", BLOCKING)
+            failure(DiagnosisId.STOPPED, BLOCKING)
                     .kind(UNIT_STATE)
                     .provenBy(Evidence::unitStopped, not(Evidence::stoppedOnPurpose))
                     .means("{member} is down because {unit} was stopped, or never started, and not by this agent.")
                     .next("Find out who stopped it: {status}")
                     .thenStart()
                     .avoid("Do not replace a member that only has to be started.", NOT_RECOMMENDED),
-            failure("changed-since-exit", BLOCKING)
+            failure(DiagnosisId.CHANGED_SINCE_EXIT, BLOCKING)
                     .kind(UNIT_STATE)
                     .provenBy(ExitEvidence::changedSinceExit)
                     .means("{member} is down, and has not been started since its settings or files changed.")
@@ -130,7 +131,7 @@ final class FailureCatalogue {
                     .avoid("Do not replace the member because of what etcd logged before the change.", NOT_RECOMMENDED),
 
             // --- The member's data and its disk ---
-            failure("stray-member", FATAL)
+            failure(DiagnosisId.STRAY_MEMBER, FATAL)
                     .kind(DATA)
                     .provenBy(DiskEvidence::stray, Evidence::quorumWithoutMember)
                     .means(
@@ -139,14 +140,14 @@ final class FailureCatalogue {
                             + " is not in the real cluster, and remains only in the old data.")
                     .next(NextSteps::replaceStray)
                     .avoid("Do not touch the members that form the quorum.", OPERATOR_DECISION),
-            failure("data-dir-not-set", FATAL)
+            failure(DiagnosisId.DATA_DIR_NOT_SET, FATAL)
                     .kind(EXIT)
                     .provenBy(Evidence::notServing, ExitEvidence::needsDataDirectorySetting)
                     .means("No data directory is set, so etcd looks for {data}, which it cannot create.")
                     .next("Set ETCD_DATA_DIR (data-dir in a config file) to the member's data directory: {settings}")
                     .thenStart()
                     .avoid(SETTINGS_ARE_THE_CAUSE, NOT_RECOMMENDED),
-            failure("data-dir-missing", FATAL)
+            failure(DiagnosisId.DATA_DIR_MISSING, FATAL)
                     .kind(EXIT)
                     .provenBy(Evidence::notServing, ExitEvidence::cannotCreateDataDirectory)
                     .unless(ExitEvidence::needsDataDirectorySetting)
@@ -155,7 +156,7 @@ final class FailureCatalogue {
                             "Mount its volume, correct ETCD_DATA_DIR, or create the directory for etcd's user: {settings}")
                     .thenStart()
                     .avoid("Do not run etcd as root to work around this.", NOT_RECOMMENDED),
-            failure("rolled-back", FATAL)
+            failure(DiagnosisId.ROLLED_BACK, FATAL)
                     .logs("tocommit\\(\\d+\\) is out of range \\[lastIndex\\([1-9]\\d*\\)\\]")
                     .needs(Evidence::notServing, DiskEvidence::dataPresent, not(Evidence::calledByAnotherId))
                     .provenBy(DiskEvidence::rolledBack)
@@ -168,14 +169,14 @@ final class FailureCatalogue {
                     .next("If the host or its disk was restored: do not restore a second member the same way.")
                     .next(ACCEPT_RESTORE)
                     .avoid(NO_FORCE, RECOMMENDED),
-            failure("log-and-state-differ", FATAL)
+            failure(DiagnosisId.WAL_INCONSISTENT, FATAL)
                     .logs("state\\.commit \\d+ is out of range \\[", "cannot use none as id")
                     .needs(Evidence::notServing, DiskEvidence::dataPresent)
                     .provenBy(Evidence::notServing, DiskEvidence::walContradictory)
                     .means("The log of {member} contradicts itself: entries that it records as committed are missing.")
                     .because("etcd checks this when it starts; it happens only if files were lost or cut off.")
                     .avoid(NO_FORCE, RECOMMENDED),
-            failure("wal-corrupt", FATAL)
+            failure(DiagnosisId.WAL_CORRUPT, FATAL)
                     .logs("\\b(?:wal|walpb): crc mismatch")
                     .logs("failed to read WAL, cannot be repaired")
                     .logs("failed to repair WAL")
@@ -191,7 +192,7 @@ final class FailureCatalogue {
                     .next("Find out what damaged it; the disk may be failing: dmesg -T | tail -50")
                     .next("See what is left of it: etcd-agentctl wal summary --dir {data}")
                     .avoid(NO_WIPE, RECOMMENDED),
-            failure("wal-missing", FATAL)
+            failure(DiagnosisId.WAL_MISSING, FATAL)
                     .logs("(?:failed to open WAL|open wal error: )(?!.*file already locked)", "wal: file not found")
                     .needs(Evidence::notServing, DiskEvidence::dataPresent)
                     .provenBy(Evidence::notServing, DiskEvidence::walIncomplete)
@@ -199,7 +200,7 @@ final class FailureCatalogue {
                     .because("etcd finds no segment that continues from its newest snapshot.")
                     .next("Ask whoever cleaned up {data}/member/wal whether the files can be restored.")
                     .avoid(NO_WIPE, RECOMMENDED),
-            failure("backend-behind-snapshot", FATAL)
+            failure(DiagnosisId.DATABASE_BEHIND_SNAPSHOT, FATAL)
                     .logs("failed to recover v3 backend from snapshot")
                     .logs("failed to find database snapshot file")
                     .logs("recovering backend from snapshot error: database snapshot file path error")
@@ -210,7 +211,7 @@ final class FailureCatalogue {
                     .because("The usual causes are a power failure, or a file that was removed or restored.")
                     .next("See its revision: etcd-agentctl db meta --file {data}/member/snap/db")
                     .avoid("Do not delete *.snap files to work around this: entries would be lost.", RECOMMENDED),
-            failure("data-unreadable", FATAL)
+            failure(DiagnosisId.DATA_UNREADABLE, FATAL)
                     .logs("open [^\"]*/member/[^\"]*: permission denied")
                     .logs("cannot access (?:data|member) directory")
                     .logs("cannot write to (?:member|WAL) directory")
@@ -226,7 +227,7 @@ final class FailureCatalogue {
                     .next("Give them back to etcd's user with chown -R.")
                     .thenStart()
                     .avoid("Do not run etcd as root to work around this.", NOT_RECOMMENDED),
-            failure("disk-full", FATAL)
+            failure(DiagnosisId.DISK_FULL, FATAL)
                     .logs("no space left on device", "disk quota exceeded")
                     .needs(DiskEvidence::full)
                     .provenBy(Evidence::notServing, DiskEvidence::full)
@@ -234,13 +235,13 @@ final class FailureCatalogue {
                     .next("Delete files that are not etcd's: df -h {data}")
                     .thenStart()
                     .avoid("Do not delete files under {data}.", NOT_RECOMMENDED),
-            failure("disk-failing", FATAL)
+            failure(DiagnosisId.DISK_FAILING, FATAL)
                     .logs("input/output error", "read-only file system", "structure needs cleaning")
                     .unless(ExitEvidence::cannotCreateDataDirectory)
                     .means("The disk that holds {data} is failing.")
                     .next("dmesg -T | tail -50; repair or replace the disk first, then: etcd-agentctl diagnose")
                     .avoid("Do not recover onto a failing disk.", OPERATOR_DECISION),
-            failure("backend-locked", BLOCKING)
+            failure(DiagnosisId.DATABASE_LOCKED, BLOCKING)
                     .logs("db file is flocked by another process, or taking too long")
                     .logs("another etcd process is using \".*\" and holds the file lock")
                     .logs("fileutil: file already locked")
@@ -248,7 +249,7 @@ final class FailureCatalogue {
                     .because("etcd waits for the lock on it, for as long as it takes.")
                     .next("Find it: fuser -v {data}/member/snap/db; then stop it")
                     .avoid("Do not move or delete the file: the lock ends with the process.", NOT_RECOMMENDED),
-            failure("backend-corrupt", FATAL)
+            failure(DiagnosisId.DATABASE_CORRUPT, FATAL)
                     .logs("freepages: failed to get all reachable pages")
                     .logs("page \\d+ already freed")
                     .logs("assertion failed: Page expected to be")
@@ -261,7 +262,7 @@ final class FailureCatalogue {
                     .next("Find out what damaged it; the disk may be failing: dmesg -T | tail -50")
                     .next("See what is left of it: etcd-agentctl db check --file {data}/member/snap/db")
                     .avoid("Do not run bbolt surgery on a member that can be replaced.", RECOMMENDED),
-            failure("corrupt-at-start", FATAL)
+            failure(DiagnosisId.CORRUPT_AT_START, FATAL)
                     .logs("checkInitialHashKV failed", "found data inconsistency with peers")
                     .means("{member} does not start, because its data differs from the others' at the same revision.")
                     .because("etcd compares hashes before it serves (--experimental-initial-corrupt-check).")
@@ -270,25 +271,25 @@ final class FailureCatalogue {
                     .avoid("Do not turn off the check to get it started.", OPERATOR_DECISION),
 
             // --- The program, its settings and its addresses ---
-            failure("port-in-use", FATAL)
+            failure(DiagnosisId.PORT_IN_USE, FATAL)
                     .logs("bind: address already in use")
                     .means("Another process already listens on an address of {member}.")
                     .next("Find it: ss -ltnp; then stop it, or correct etcd's URLs ({settings})")
                     .thenStart()
                     .avoid(DATA_IS_GOOD, NOT_RECOMMENDED),
-            failure("address-not-here", FATAL)
+            failure(DiagnosisId.ADDRESS_NOT_AVAILABLE, FATAL)
                     .logs("bind: cannot assign requested address", "listen tcp[^\"]*no such host")
                     .means("{member} is configured to listen on an address that this host does not have.")
                     .next("Compare the host's addresses (ip -br address) with etcd's URLs ({settings})")
                     .thenStart()
                     .avoid(DATA_IS_GOOD, NOT_RECOMMENDED),
-            failure("certificate-and-key-exchanged", FATAL)
+            failure(DiagnosisId.CERTIFICATE_AND_KEY_SWAPPED, FATAL)
                     .logs("PEM inputs may have been switched")
                     .means("The certificate and key files of {member} are swapped.")
                     .next("Swap --cert-file and --key-file: {settings}")
                     .thenStart()
                     .avoid(KEEP_TLS, NOT_RECOMMENDED),
-            failure("no-certificate-for-https", FATAL)
+            failure(DiagnosisId.NO_CERTIFICATE_FOR_HTTPS, FATAL)
                     .kind(EXIT)
                     .provenBy(ExitEvidence::exitedBeforeOpeningData, ExitEvidence::httpsWithoutCertificate)
                     .means("{member} is configured to listen with https, but has no certificate for it.")
@@ -297,7 +298,7 @@ final class FailureCatalogue {
                     .next("Set the certificate and the key: {settings}")
                     .thenStart()
                     .avoid(DATA_IS_FINE, NOT_RECOMMENDED),
-            failure("wal-directory-is-a-mount-point", FATAL)
+            failure(DiagnosisId.WAL_DIR_IS_MOUNT_POINT, FATAL)
                     .logs("(?:create wal error|failed to create WAL|temporary WAL directory).*: device or resource"
                             + " busy")
                     .means("The directory for the log of {member} is itself a mount point.")
@@ -305,7 +306,7 @@ final class FailureCatalogue {
                     .next("Set ETCD_WAL_DIR to a directory inside the volume ({settings})")
                     .thenStart()
                     .avoid("Do not replace the member: nothing was written yet.", NOT_RECOMMENDED),
-            failure("tls-files", FATAL)
+            failure(DiagnosisId.TLS_FILES, FATAL)
                     .logs("open [^\"]*\\.(?:pem|crt|cert|key|cer)\\b[^\"]*: (?:no such file or directory|permission"
                             + " denied)")
                     .logs("tls: private key does not match public key")
@@ -315,13 +316,13 @@ final class FailureCatalogue {
                     .next("See which files etcd is configured to use ({settings}); make them readable for its user.")
                     .thenStart()
                     .avoid(KEEP_TLS, NOT_RECOMMENDED),
-            failure("name-not-in-initial-cluster", FATAL)
+            failure(DiagnosisId.NAME_NOT_IN_INITIAL_CLUSTER, FATAL)
                     .logs("couldn't find local name \\\\?\"[^\"]*\\\\?\" in the initial cluster configuration")
                     .means("ETCD_NAME is not among the names in ETCD_INITIAL_CLUSTER.")
                     .next("Make the two agree ({settings}); the members' names: etcd-agentctl members")
                     .thenStart()
                     .avoid(SETTINGS_ARE_THE_CAUSE, NOT_RECOMMENDED),
-            failure("own-url-not-in-initial-cluster", FATAL)
+            failure(DiagnosisId.PEER_URL_NOT_IN_INITIAL_CLUSTER, FATAL)
                     .logs("--initial-cluster has .* but missing from --initial-advertise-peer-urls")
                     .logs("--initial-advertise-peer-urls has .* but missing from --initial-cluster")
                     .logs("failed to resolve .* to match --initial-cluster")
@@ -329,13 +330,13 @@ final class FailureCatalogue {
                     .next("Make the two agree ({settings}); the members' URLs, on another node: etcdctl member list")
                     .thenStart()
                     .avoid(SETTINGS_ARE_THE_CAUSE, NOT_RECOMMENDED),
-            failure("host-not-found", BLOCKING)
+            failure(DiagnosisId.HOST_NOT_FOUND, BLOCKING)
                     .logs("failed to resolve URL Host", "failed resolving host .*no such host")
                     .means("A host name in the peer URLs of {member} does not resolve, so etcd waits.")
                     .because("Before it joins, etcd keeps trying to resolve the names in its peer URLs.")
                     .next("getent hosts NAME; fix DNS or /etc/hosts, or the URL ({settings})")
                     .avoid(DATA_IS_GOOD, NOT_RECOMMENDED),
-            failure("v2-leftovers", FATAL)
+            failure(DiagnosisId.V2_LEFTOVERS, FATAL)
                     .logs("detected disallowed v2 WAL")
                     .logs("detected disallowed custom content in v2store")
                     .logs("illegal v2store content")
@@ -348,7 +349,7 @@ final class FailureCatalogue {
                             "Do not upgrade any member until the v2 keys are deleted and every member has taken a"
                                     + " snapshot since; see etcd's guide to upgrading to 3.6.",
                             NOT_RECOMMENDED),
-            failure("version-too-old", FATAL)
+            failure(DiagnosisId.VERSION_TOO_OLD, FATAL)
                     .logs("invalid downgrade; .*lower than determined cluster version")
                     .logs("cluster cannot be downgraded")
                     .logs("incompatible with current running cluster")
@@ -359,14 +360,14 @@ final class FailureCatalogue {
                     .avoid("Do not wipe or replace the member: its program is the cause.", NOT_RECOMMENDED),
 
             // --- Membership ---
-            failure("removal-applied-twice", FATAL)
+            failure(DiagnosisId.REMOVAL_APPLIED_TWICE, FATAL)
                     .logs("unexpected removal of unknown (?:remote )?peer")
                     .means("This version of etcd crashes when it applies the removal of a member a second time.")
                     .because("This is a bug of 3.3 and 3.5.0 (etcd-io/etcd#13119); the data is intact.")
                     .next("Install a newer patch version, which starts with the same data.")
                     .thenStart()
                     .avoid("Do not replace the member before you have tried that.", OPERATOR_DECISION),
-            failure("removed", FATAL)
+            failure(DiagnosisId.REMOVED, FATAL)
                     .logs("the member has been permanently removed from the cluster")
                     .logs("data-dir used by this member must be removed")
                     .exactlyIf(Evidence::notServing, not(Evidence::listed))
@@ -374,14 +375,14 @@ final class FailureCatalogue {
                     .because("etcd exits with status 0 when it learns this, and is restarted again and again.")
                     .next("If it was removed on purpose: systemctl disable --now {unit}")
                     .avoid("Do not start it again on the same data: a removed ID stays removed.", RECOMMENDED),
-            failure("initial-cluster-differs", FATAL)
+            failure(DiagnosisId.INITIAL_CLUSTER_MISMATCH, FATAL)
                     .logs("error validating peerURLs .*member count is unequal")
                     .means("ETCD_INITIAL_CLUSTER does not name exactly the members that the cluster has.")
                     .because("A joining member compares the two; members that were added but never joined count too.")
                     .next("Compare: etcd-agentctl members; {settings}")
                     .next("Name every member there, or remove one that is gone: {etcdctl} member remove ID")
                     .avoid("Do not add the member a second time.", OPERATOR_DECISION),
-            failure("peer-urls-differ", FATAL)
+            failure(DiagnosisId.PEER_URL_MISMATCH, FATAL)
                     .logs("PeerURLs: no match found for existing member")
                     .logs("unmatched member while checking PeerURLs")
                     .logs("error validating peerURLs ")
@@ -390,7 +391,7 @@ final class FailureCatalogue {
                     .next("Compare: {settings}; {etcdctl} member list")
                     .next("Correct the settings, or the member's entry: {etcdctl} member update ID --peer-urls=URL")
                     .avoid("Do not add the member a second time.", OPERATOR_DECISION),
-            failure("peers-not-reached", FATAL)
+            failure(DiagnosisId.BOOTSTRAP_PEERS_UNREACHABLE, FATAL)
                     .logs("cannot fetch cluster info from peer urls")
                     .logs("could not retrieve cluster information from the given (?i:urls)")
                     .means("{member} has to ask the other members before it joins, but cannot reach any.")
@@ -400,25 +401,25 @@ final class FailureCatalogue {
                     .avoid(
                             "Do not create a new cluster: leave ETCD_INITIAL_CLUSTER_STATE at existing.",
                             NOT_RECOMMENDED),
-            failure("two-clusters", BLOCKING)
+            failure(DiagnosisId.TWO_CLUSTERS, BLOCKING)
                     .provenBy(ClusterEvidence::twoClusters)
                     .unless(DiskEvidence::stray)
                     .means("Clients may write to either of two clusters, and their data diverges.")
                     .next(ClusterEvidence::keepOneCluster)
                     .avoid("Do not restart members until only one cluster is left.", OPERATOR_DECISION),
-            failure("lost-writes", BLOCKING)
+            failure(DiagnosisId.LOST_WRITES, BLOCKING)
                     .provenBy(ClusterEvidence::lostWrites)
                     .means("The cluster has older data than it had acknowledged.")
                     .next(ACCEPT_RESTORE)
                     .avoid(
                             "Do not wipe a member that is down: it may have the last copy of those writes.",
                             OPERATOR_DECISION),
-            failure("ca-not-reloaded", BLOCKING)
+            failure(DiagnosisId.CA_NOT_RELOADED, BLOCKING)
                     .provenBy(ClusterEvidence::staleCa)
                     .means("The running etcd trusts another CA than the one on disk.")
                     .next(ClusterEvidence::reloadCa)
                     .avoid("Do not restart only one member: the others would reject it.", NOT_RECOMMENDED),
-            failure("cluster-id-mismatch", BLOCKING)
+            failure(DiagnosisId.CLUSTER_ID_MISMATCH, BLOCKING)
                     .logs("request cluster ID mismatch")
                     .logs("request sent was ignored .*cluster ID mismatch")
                     .needs(Evidence::anyMemberUnidentified)
@@ -429,7 +430,7 @@ final class FailureCatalogue {
                             + " has another ID, and so has a member started with ETCD_INITIAL_CLUSTER_STATE=new.")
                     .next(NextSteps::findOtherCluster)
                     .avoid("Do not touch the members that form the quorum.", OPERATOR_DECISION),
-            failure("member-id-mismatch", BLOCKING)
+            failure(DiagnosisId.MEMBER_ID_MISMATCH, BLOCKING)
                     .kind(DATA)
                     .logs("ignored streaming request; ID mismatch")
                     .logs("streaming request ignored \\(ID mismatch")
@@ -443,7 +444,7 @@ final class FailureCatalogue {
                     .next(
                             "If the data is not this node's: restore its own, or replace the member: {stop}; etcd-agentctl recover --override data-unusable --reason 'wrong data'")
                     .avoid("Do not run two members on copies of the same data.", OPERATOR_DECISION),
-            failure("member-not-started", IMPAIRING)
+            failure(DiagnosisId.MEMBER_NOT_STARTED, IMPAIRING)
                     .logs("re-configuration failed due to not enough started members")
                     .logs("rejecting member (?:add|remove|promote).*not enough healthy members")
                     .logs("not enough started members, rejecting")
@@ -454,7 +455,7 @@ final class FailureCatalogue {
                     .avoid("Do not stop another member meanwhile.", OPERATOR_DECISION),
 
             // --- Certificates that are rejected ---
-            failure("certificate-expired", BLOCKING)
+            failure(DiagnosisId.CERTIFICATE_EXPIRED, BLOCKING)
                     .logs("certificate has expired or is not yet valid", "tls: expired certificate")
                     .needs(Evidence::anyRunningMemberNotServing)
                     .provenBy(Evidence::certificateNotValid)
@@ -464,7 +465,7 @@ final class FailureCatalogue {
                     .next(
                             "If the CA itself has expired, replace all files, then on all hosts at once: systemctl restart {unit}")
                     .avoid(KEEP_TLS, NOT_RECOMMENDED),
-            failure("certificate-authority", BLOCKING)
+            failure(DiagnosisId.CERTIFICATE_AUTHORITY, BLOCKING)
                     .logs("certificate signed by unknown authority", "tls: unknown certificate authority")
                     .needs(Evidence::anyRunningMemberNotServing)
                     .unless(ClusterEvidence::staleCa)
@@ -473,7 +474,7 @@ final class FailureCatalogue {
                     .next("Compare on each host ({settings}): openssl verify -CAfile TRUSTED-CA CERT")
                     .next("If the CA was replaced, put back the previous files on all hosts. " + TlsAdvice.ROTATE_CA)
                     .avoid(KEEP_TLS, NOT_RECOMMENDED),
-            failure("certificate-names", BLOCKING)
+            failure(DiagnosisId.CERTIFICATE_NAMES, BLOCKING)
                     .logs("x509: certificate is valid for .*, not ")
                     .logs("x509: certificate is not valid for any names")
                     .logs("x509: cannot validate certificate for .* because it doesn't contain any IP SANs")
@@ -482,7 +483,7 @@ final class FailureCatalogue {
                     .means("A certificate is not valid for the name or address that others use for its owner.")
                     .next("openssl x509 -in FILE -noout -ext subjectAltName; renew it with every name and address")
                     .avoid(KEEP_TLS, NOT_RECOMMENDED),
-            failure("tls-rejected", IMPAIRING)
+            failure(DiagnosisId.TLS_REJECTED, IMPAIRING)
                     .logs("rejected connection.*(?:tls|x509|remote error)")
                     .logs("remote error: tls: ")
                     .logs("tls: first record does not look like a TLS handshake")
@@ -495,7 +496,7 @@ final class FailureCatalogue {
                     .avoid(KEEP_TLS, NOT_RECOMMENDED),
 
             // --- The cluster as a whole, and what slows it down ---
-            failure("no-quorum", BLOCKING)
+            failure(DiagnosisId.NO_QUORUM, BLOCKING)
                     .logs("failed to publish local member to cluster through raft")
                     .logs("etcdserver: request timed out")
                     .logs("etcdserver: no leader")
@@ -506,7 +507,7 @@ final class FailureCatalogue {
                     .avoid(
                             "Do not use --force-new-cluster, wipe a member, or start one that has no data.",
                             NOT_RECOMMENDED),
-            failure("quorum-unknown", BLOCKING)
+            failure(DiagnosisId.QUORUM_UNKNOWN, BLOCKING)
                     .provenBy(Evidence::quorumUnknown)
                     .unless(ClusterEvidence::staleCa)
                     .means("Cannot determine whether the cluster has a quorum: no voter serves this agent.")
@@ -514,7 +515,7 @@ final class FailureCatalogue {
                     .next("If members reject this agent, check its certificate and login: etcd-agent --check-config")
                     .next(NextSteps::restoreQuorum)
                     .avoid("Do not rebuild the cluster before you know that its quorum is lost.", NOT_RECOMMENDED),
-            failure("corrupt", BLOCKING)
+            failure(DiagnosisId.CORRUPT, BLOCKING)
                     .logs("etcdserver: corrupt cluster")
                     .logs("alarm CORRUPT raised", "alarm raised.*CORRUPT")
                     .logs("same compact revision then hashes must match")
@@ -531,7 +532,7 @@ final class FailureCatalogue {
                     .next("If no majority agrees, stop all but the member that you trust, and on its host:"
                             + " etcd-agentctl rebuild --dry-run")
                     .avoid("Do not disarm the alarm while the odd member runs.", OPERATOR_DECISION),
-            failure("no-space", BLOCKING)
+            failure(DiagnosisId.NO_SPACE, BLOCKING)
                     .logs("mvcc: database space exceeded")
                     .logs("exceeded backend quota")
                     .logs("alarm NOSPACE raised", "alarm raised.*NOSPACE")
@@ -542,19 +543,19 @@ final class FailureCatalogue {
                     .next("See how to free space, one member at a time: etcd-agentctl alarms clear --dry-run")
                     .next("Do it: etcd-agentctl alarms clear")
                     .avoid("Do not raise the quota before you know what fills it.", NOT_RECOMMENDED),
-            failure("clock-differs", HINT)
+            failure(DiagnosisId.CLOCK_DRIFT, HINT)
                     .logs("prober found high clock drift", "the clock difference against peer .* is too high")
                     .means("The clocks of this host and of another member's host differ by more than a second.")
                     .next("On both hosts: timedatectl; chronyc tracking")
                     .avoid("Do not step the clock of the leader.", NOT_RECOMMENDED),
-            failure("peer-unreachable", HINT)
+            failure(DiagnosisId.PEER_UNREACHABLE, HINT)
                     .logs("prober detected unhealthy status", "health check for peer [0-9a-f]+ could not connect")
                     .needs(Evidence::otherMemberNotServing)
                     .unless(Evidence::noVoterServes)
                     .means("etcd cannot reach another member.")
                     .next("On that member's host: etcd-agentctl diagnose")
                     .avoid("Do not restart this member: it is not the cause.", NOT_RECOMMENDED),
-            failure("slow-disk", HINT)
+            failure(DiagnosisId.SLOW_DISK, HINT)
                     .logs("failed to send out heartbeat on time")
                     .logs("slow fdatasync")
                     .logs("sync duration of .*, expected less than")
@@ -566,14 +567,14 @@ final class FailureCatalogue {
                     .avoid("Do not restart members because of this: elections make it worse.", NOT_RECOMMENDED),
 
             // --- Exits that none of the above explains ---
-            failure("settings-refused", FATAL)
+            failure(DiagnosisId.SETTINGS_REJECTED, FATAL)
                     .kind(FALLBACK)
                     .provenBy(ExitEvidence::exitedBeforeOpeningData)
                     .means("etcd exited before it opened its data, so the cause is its settings or its host.")
                     .next("Correct what the line names: {settings}")
                     .thenStart()
                     .avoid(DATA_IS_FINE, NOT_RECOMMENDED),
-            failure("crashed-loading-data", FATAL)
+            failure(DiagnosisId.CRASHED_LOADING_DATA, FATAL)
                     .kind(FALLBACK)
                     .provenBy(ExitEvidence::crashedWhileLoadingData)
                     .means("etcd crashed while it loaded the data of {member}, so that data is the likely cause.")
@@ -582,7 +583,7 @@ final class FailureCatalogue {
                     .next(
                             "Replace the member: etcd-agentctl recover --override data-unusable --reason 'crash at start'")
                     .avoid(NO_WIPE, OPERATOR_DECISION),
-            failure("ended-with-an-error", FATAL)
+            failure(DiagnosisId.UNKNOWN_ERROR, FATAL)
                     .kind(FALLBACK)
                     .provenBy(ExitEvidence::exited)
                     .unless(ExitEvidence::exitedBeforeOpeningData, ExitEvidence::crashedWhileLoadingData)
@@ -598,7 +599,7 @@ final class FailureCatalogue {
 
     private FailureCatalogue() {}
 
-    private static Draft failure(String id, Severity severity) {
+    private static Draft failure(DiagnosisId id, Severity severity) {
         return new Draft(id, severity);
     }
 

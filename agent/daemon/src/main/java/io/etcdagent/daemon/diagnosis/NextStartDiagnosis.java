@@ -3,6 +3,7 @@ package io.etcdagent.daemon.diagnosis;
 import io.etcdagent.daemon.preflight.PreflightFinding;
 import io.etcdagent.daemon.preflight.PreflightFinding.Kind;
 import io.etcdagent.daemon.preflight.PreflightReport;
+import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.DiagnosisReport;
 import io.etcdagent.protocol.DiagnosisReport.FindingView;
 import io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice;
@@ -64,7 +65,7 @@ public final class NextStartDiagnosis {
     private static FindingView view(PreflightFinding finding) {
         boolean aboutData = ABOUT_DATA.contains(finding.kind());
         return new FindingView(
-                PreflightReport.ID,
+                DiagnosisId.NEXT_START.wireName(),
                 finding.message(),
                 null,
                 List.of(),

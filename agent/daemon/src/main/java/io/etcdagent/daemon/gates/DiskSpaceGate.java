@@ -8,6 +8,7 @@ import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.etcd.MemberStatus;
 import io.etcdagent.daemon.gates.Gate.Finding;
 import io.etcdagent.protocol.FileSize;
+import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.GateView.RetryOption;
 import java.util.Optional;
@@ -20,31 +21,29 @@ import java.util.Set;
  */
 public final class DiskSpaceGate {
 
-    public static final String NAME = "disk-space";
-
     private DiskSpaceGate() {}
 
     /**
      * Checks this node's member before {@code defragment}. A known shortage cannot be overridden; an operator may vouch
      * for a disk that the agent cannot inspect.
      */
-    public static GateView forLocalMember(ClusterView cluster, OptionalLong freeBytes, Set<String> overrides) {
+    public static GateView forLocalMember(ClusterView cluster, OptionalLong freeBytes, Set<GateId> overrides) {
         Optional<MemberStatus> status = cluster.local().flatMap(cluster::status);
         if (status.isEmpty()) {
             return closed(
                             "The local member does not report the size of its backend file.",
                             "See: etcd-agentctl diagnose")
-                    .of(NAME, true, overrides);
+                    .of(GateId.DISK_SPACE, true, overrides);
         }
         String label = cluster.label(status.get().memberId());
         long required = status.get().spaceToDefragment();
         if (freeBytes.isEmpty()) {
             return unknown(label, required, "Check the file system of its data directory with df")
-                    .retryWith(RetryOption.override(NAME))
-                    .of(NAME, false, overrides);
+                    .retryWith(RetryOption.override(GateId.DISK_SPACE))
+                    .of(GateId.DISK_SPACE, false, overrides);
         }
         return known(label, required, freeBytes.getAsLong(), "Free that much on its file system, or enlarge it")
-                .of(NAME, true, overrides);
+                .of(GateId.DISK_SPACE, true, overrides);
     }
 
     /**
@@ -71,7 +70,7 @@ public final class DiskSpaceGate {
                         onItsHost
                                 + (isLocal ? ", " : ", run: etcd-agentctl alarms clear. If it has no agent, ")
                                 + byHand);
-        return finding.of(NAME, true, Set.of());
+        return finding.of(GateId.DISK_SPACE, true, Set.of());
     }
 
     private static Finding known(String label, long required, long free, String remedy) {

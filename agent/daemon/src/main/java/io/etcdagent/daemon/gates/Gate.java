@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.gates;
 
+import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.GateView.RetryOption;
 import java.util.List;
@@ -11,14 +12,14 @@ import org.jspecify.annotations.Nullable;
 /**
  * One named precondition. It decides by the situation alone, and is closed whenever a fact that it needs is missing.
  *
- * @param name as {@code etcd-agentctl gates} shows it and {@code --override} takes it
+ * @param id as {@code etcd-agentctl gates} shows it and {@code --override} takes it
  * @param hard whether no operator may override it
  * @param <S> the situation: all facts that the gate may use
  */
-public record Gate<S>(String name, boolean hard, Function<S, Finding> judge) {
+public record Gate<S>(GateId id, boolean hard, Function<S, Finding> judge) {
 
     /** Gates that explain others: without the cluster nothing is known; a member down on purpose does not answer. */
-    private static final List<String> EXPLAIN_OTHERS = List.of("cluster-reachable", "no-other-disruption");
+    private static final List<GateId> EXPLAIN_OTHERS = List.of(GateId.CLUSTER_REACHABLE, GateId.NO_OTHER_DISRUPTION);
 
     /**
      * What a gate found.
@@ -30,52 +31,65 @@ public record Gate<S>(String name, boolean hard, Function<S, Finding> judge) {
     record Finding(
             String evidence,
             @Nullable String remedy,
-            @Nullable RetryOption retry) {
+            @Nullable RetryOption retry,
+            @Nullable GateId cause) {
 
         /** Has etcd-agentctl print the operator's command again, with this option added. */
         Finding retryWith(RetryOption option) {
-            return new Finding(evidence, remedy, option);
+            return new Finding(evidence, remedy, option, cause);
+        }
+
+        /** Marks this failure as a consequence of the failure of another gate. */
+        Finding causedBy(GateId gate) {
+            return new Finding(evidence, remedy, retry, gate);
         }
 
         /** The result for a gate, after the operator's overrides: a hard gate stays closed. */
-        GateView of(String gate, boolean hard, Set<String> overrides) {
+        GateView of(GateId gate, boolean hard, Set<GateId> overrides) {
             boolean open = remedy == null;
             boolean overridden = !open && !hard && overrides.contains(gate);
             return new GateView(
-                    gate, hard, open || overridden, evidence, remedy, overridden, overridden ? null : retry);
+                    gate.wireName(),
+                    hard,
+                    open || overridden,
+                    evidence,
+                    remedy,
+                    overridden,
+                    overridden ? null : retry,
+                    cause == null || overridden ? null : cause.wireName());
         }
     }
 
     static Finding open(String evidence) {
-        return new Finding(evidence, null, null);
+        return new Finding(evidence, null, null, null);
     }
 
     static Finding closed(String evidence, String remedy) {
-        return new Finding(evidence, remedy, null);
+        return new Finding(evidence, remedy, null, null);
     }
 
-    static <S> Gate<S> hard(String name, Function<S, Finding> judge) {
-        return new Gate<>(name, true, judge);
+    static <S> Gate<S> hard(GateId id, Function<S, Finding> judge) {
+        return new Gate<>(id, true, judge);
     }
 
-    static <S> Gate<S> soft(String name, Function<S, Finding> judge) {
-        return new Gate<>(name, false, judge);
+    static <S> Gate<S> soft(GateId id, Function<S, Finding> judge) {
+        return new Gate<>(id, false, judge);
     }
 
     /** Checks every gate, always in the same order. Soft gates in {@code overrides} count as open. */
-    public static <S> List<GateView> check(List<Gate<S>> gates, S situation, Set<String> overrides) {
+    public static <S> List<GateView> check(List<Gate<S>> gates, S situation, Set<GateId> overrides) {
         return gates.stream()
-                .map(gate -> gate.judge().apply(situation).of(gate.name(), gate.hard(), overrides))
+                .map(gate -> gate.judge().apply(situation).of(gate.id(), gate.hard(), overrides))
                 .toList();
     }
 
-    public static <S> Set<String> names(List<Gate<S>> gates) {
-        return gates.stream().map(Gate::name).collect(Collectors.toUnmodifiableSet());
+    public static <S> Set<GateId> ids(List<Gate<S>> gates) {
+        return gates.stream().map(Gate::id).collect(Collectors.toUnmodifiableSet());
     }
 
     /** The names of the soft gates. */
-    public static <S> Set<String> overridable(List<Gate<S>> gates) {
-        return names(gates.stream().filter(gate -> !gate.hard()).toList());
+    public static <S> Set<GateId> overridable(List<Gate<S>> gates) {
+        return ids(gates.stream().filter(gate -> !gate.hard()).toList());
     }
 
     public static List<GateView> closedAmong(List<GateView> found) {
@@ -85,6 +99,11 @@ public record Gate<S>(String name, boolean hard, Function<S, Finding> judge) {
     /** The gates that would be closed if no operator had overridden them. */
     public static List<GateView> overriddenAmong(List<GateView> found) {
         return found.stream().filter(GateView::overridden).toList();
+    }
+
+    /** Returns whether the list consists of exactly the given gate. */
+    public static boolean isOnly(GateId id, List<GateView> gates) {
+        return gates.size() == 1 && gates.get(0).is(id);
     }
 
     /** The names, separated by commas. */
@@ -99,7 +118,7 @@ public record Gate<S>(String name, boolean hard, Function<S, Finding> judge) {
      */
     public static String summary(List<GateView> closed) {
         GateView first = EXPLAIN_OTHERS.stream()
-                .flatMap(name -> closed.stream().filter(gate -> gate.name().equals(name)))
+                .flatMap(id -> closed.stream().filter(gate -> gate.is(id)))
                 .findFirst()
                 .orElse(closed.get(0));
         // More text follows in the same sentence, so the full stop goes.

@@ -3,6 +3,7 @@ package io.etcdagent.daemon.gates;
 import io.etcdagent.daemon.preflight.PreflightFinding;
 import io.etcdagent.daemon.preflight.PreflightFinding.Kind;
 import io.etcdagent.daemon.preflight.PreflightReport;
+import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.OperationKind;
 import java.util.EnumSet;
@@ -11,8 +12,6 @@ import java.util.Set;
 
 /** The gate that judges the action itself: etcd is stopped or started only if the preflight allows its next start. */
 public final class NextStartGate {
-
-    public static final String NAME = PreflightReport.ID;
 
     private NextStartGate() {}
 
@@ -42,6 +41,6 @@ public final class NextStartGate {
     private static GateView evaluate(PreflightReport report, List<PreflightFinding> blockers) {
         String evidence = report.summary(blockers);
         return (blockers.isEmpty() ? Gate.open(evidence) : Gate.closed(evidence, PreflightReport.remedies(blockers)))
-                .of(NAME, true, Set.of());
+                .of(GateId.NEXT_START, true, Set.of());
     }
 }

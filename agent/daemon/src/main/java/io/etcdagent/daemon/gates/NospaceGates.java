@@ -9,6 +9,7 @@ import io.etcdagent.daemon.etcd.Alarm;
 import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.gates.Gate.Finding;
 import io.etcdagent.daemon.gates.StopGates.RecordState;
+import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import java.util.ArrayList;
 import java.util.List;
@@ -21,20 +22,14 @@ import java.util.Set;
  */
 public final class NospaceGates {
 
-    /** The gate that is closed while no member returns a member list or the alarms. */
-    public static final String REACHABLE = "cluster-reachable";
-
-    /** The gate that is closed while a member is not healthy. */
-    public static final String ALL_HEALTHY = "all-members-healthy";
-
     /** In the order in which operators read them. */
     public static final List<Gate<Situation>> GATES = List.of(
-            hard(REACHABLE, now -> clusterReachable(now.cluster())),
-            hard("no-space-alarm", now -> noSpaceAlarm(now.cluster())),
-            hard("no-other-alarm", now -> noOtherAlarm(now.cluster())),
-            hard(ALL_HEALTHY, now -> allMembersHealthy(now.cluster())),
-            hard("no-other-disruption", now -> StopGates.noOtherDisruption(now.record())),
-            hard("lock-free", now -> lockFree(now.lockQueue())));
+            hard(GateId.CLUSTER_REACHABLE, now -> clusterReachable(now.cluster())),
+            hard(GateId.NO_SPACE_ALARM, now -> noSpaceAlarm(now.cluster())),
+            hard(GateId.NO_OTHER_ALARM, now -> noOtherAlarm(now.cluster())),
+            hard(GateId.ALL_MEMBERS_HEALTHY, now -> allMembersHealthy(now.cluster())),
+            hard(GateId.NO_OTHER_DISRUPTION, now -> StopGates.noOtherDisruption(now.record())),
+            hard(GateId.LOCK_FREE, now -> lockFree(now.lockQueue())));
 
     private static final String LOOK_AT_HEALTH = "See: etcd-agentctl health";
 

@@ -5,13 +5,12 @@ import static io.etcdagent.daemon.gates.Gate.open;
 
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.TlsAdvice;
+import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import java.util.Set;
 
 /** The running peers would let this member back in: a restart ends connections that may have outlived their certificates. */
 public final class PeerTlsGate {
-
-    public static final String NAME = "peer-tls";
 
     private PeerTlsGate() {}
 
@@ -25,6 +24,6 @@ public final class PeerTlsGate {
                 .map(advice ->
                         closed("This member could not rejoin after a restart. " + advice.cause(), advice.remedy(unit)))
                 .orElseGet(() -> open("No TLS handshake with a peer fails."))
-                .of(NAME, true, Set.of());
+                .of(GateId.PEER_TLS, true, Set.of());
     }
 }

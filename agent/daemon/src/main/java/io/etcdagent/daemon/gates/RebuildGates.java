@@ -14,6 +14,7 @@ import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.gates.Gate.Finding;
 import io.etcdagent.daemon.unit.ManualCommands;
 import io.etcdagent.daemon.unit.UnitState;
+import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView.RetryOption;
 import java.util.ArrayList;
 import java.util.List;
@@ -26,21 +27,16 @@ import java.util.stream.Collectors;
 /** What must hold before a new cluster is created from the data on this node alone. */
 public final class RebuildGates {
 
-    private static final String MEMBERS_LOST = "members-lost";
-    private static final String INTACT_DATA = "intact-data";
-    private static final String WAL_APPLIED = "wal-applied";
-    private static final String NEWEST_DATA = "newest-data";
-
     /** In the order in which operators read them. */
     public static final List<Gate<Situation>> GATES = List.of(
-            hard("unit-known", now -> StopGates.unitKnown(now.observation(), now.manualCommands())),
-            hard("no-quorum", RebuildGates::noQuorum),
-            soft(MEMBERS_LOST, RebuildGates::membersLost),
-            hard("data-source", now -> dataSource(now.source())),
-            soft(INTACT_DATA, now -> intactData(now.damage())),
-            soft(WAL_APPLIED, RebuildGates::walApplied),
-            soft(NEWEST_DATA, RebuildGates::newestData),
-            hard("confirmed", now -> confirmed(now.confirmation())));
+            hard(GateId.UNIT_KNOWN, now -> StopGates.unitKnown(now.observation(), now.manualCommands())),
+            hard(GateId.NO_QUORUM, RebuildGates::noQuorum),
+            soft(GateId.MEMBERS_LOST, RebuildGates::membersLost),
+            hard(GateId.DATA_SOURCE, now -> dataSource(now.source())),
+            soft(GateId.INTACT_DATA, now -> intactData(now.damage())),
+            soft(GateId.WAL_APPLIED, RebuildGates::walApplied),
+            soft(GateId.LATEST_DATA, RebuildGates::newestData),
+            hard(GateId.CONFIRMED, now -> confirmed(now.confirmation())));
 
     private RebuildGates() {}
 
@@ -209,7 +205,7 @@ public final class RebuildGates {
         List<Peer> unreachable = now.peers(peer -> peer.voter() && peer.liveness() == Liveness.UNKNOWN);
         if (!unreachable.isEmpty()) {
             return overridable(
-                    MEMBERS_LOST,
+                    GateId.MEMBERS_LOST,
                     "Cannot determine whether these members are down or only unreachable from this host: "
                             + labels(unreachable) + ". They may be serving clients, or have newer data.",
                     "Bring them back if you can. If they are permanently lost and stay powered off");
@@ -217,7 +213,7 @@ public final class RebuildGates {
         List<Peer> silent = now.peers(peer -> peer.voter() && peer.commitIndex().isEmpty());
         if (silent.size() >= now.quorum()) {
             return overridable(
-                    MEMBERS_LOST,
+                    GateId.MEMBERS_LOST,
                     "Cannot determine whether " + labels(silent) + " accepted writes that this node has not received.",
                     "Start etcd on every host that still has its data. If their data is lost, or if you intend to go back to a backup");
         }
@@ -236,7 +232,7 @@ public final class RebuildGates {
     /** If no better copy is left, a slightly damaged one is worth more than none. */
     private static Finding intactData(Optional<String> damage) {
         return damage.map(description -> overridable(
-                        INTACT_DATA,
+                        GateId.INTACT_DATA,
                         "The data is damaged: " + description + ".",
                         "Use another backup, or run rebuild on another host. If there is no better copy"))
                 .orElseGet(() -> open("No damage is known. The member's own data is checked once etcd is down."));
@@ -245,7 +241,7 @@ public final class RebuildGates {
     private static Finding walApplied(Situation now) {
         if (now.wal() instanceof WalState.Unreadable unreadable) {
             return overridable(
-                    WAL_APPLIED,
+                    GateId.WAL_APPLIED,
                     "Cannot determine whether the WAL has writes that the database lacks: " + unreadable.reason() + ".",
                     "Run rebuild on another host. If there is no better copy");
         }
@@ -269,7 +265,7 @@ public final class RebuildGates {
         return stopped
                 ? closed(evidence, "Start etcd once, so that it applies them, then repeat this command: " + start)
                 : overridable(
-                        WAL_APPLIED,
+                        GateId.WAL_APPLIED,
                         evidence,
                         "etcd applies them when it starts (" + start + "); give it a moment. If it cannot start, or"
                                 + " if the number stays the same");
@@ -298,7 +294,7 @@ public final class RebuildGates {
         return findings.isEmpty()
                 ? open("No newer data is known.")
                 : overridable(
-                        NEWEST_DATA,
+                        GateId.LATEST_DATA,
                         String.join(". ", findings) + ". This data has revision " + revision + ".",
                         "Compare what etcd-agentctl rebuild --dry-run shows on each host, and rebuild where the data"
                                 + " is newest. To accept the loss");
@@ -319,8 +315,8 @@ public final class RebuildGates {
     }
 
     /** @param advice ends with the condition under which an override is right */
-    private static Finding overridable(String gate, String evidence, String advice) {
-        return closed(evidence, advice + ", repeat the command with --override " + gate)
+    private static Finding overridable(GateId gate, String evidence, String advice) {
+        return closed(evidence, advice + ", repeat the command with --override " + gate.wireName())
                 .retryWith(RetryOption.override(gate));
     }
 

@@ -20,6 +20,7 @@ import io.etcdagent.daemon.gates.StopGates.RecordState;
 import io.etcdagent.daemon.unit.ManualCommands;
 import io.etcdagent.daemon.unit.UnitState;
 import io.etcdagent.protocol.FileSize;
+import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.GateView.RetryOption;
 import java.util.List;
@@ -34,22 +35,22 @@ public final class RecoverGates {
 
     /** In the order in which operators read them. */
     public static final List<Gate<Situation>> GATES = List.of(
-            hard("unit-known", now -> StopGates.unitKnown(now.seen(), now.manualCommands())),
+            hard(GateId.UNIT_KNOWN, now -> StopGates.unitKnown(now.seen(), now.manualCommands())),
             hard(
-                    "cluster-reachable",
+                    GateId.CLUSTER_REACHABLE,
                     now -> clusterReachable(now.cluster(), now.manualCommands().unit())),
-            hard("member-identified", now -> memberIdentified(now.configured(), now.cluster())),
-            hard("member-dead", now -> now.others(others -> memberDead(others, now.seen(), now.manualCommands()))),
-            hard("quorum-without-me", now -> now.others(RecoverGates::quorumWithoutMe)),
-            soft("no-alarm", now -> withRemedy(StopGates.noAlarm(now.cluster(), Set.of()), SEE_STEPS)),
-            hard("no-learner-joining", now -> now.others(RecoverGates::noLearnerJoining)),
-            hard("one-leader", now -> now.others(RecoverGates::oneLeader)),
-            hard("no-other-disruption", now -> noOtherDisruption(now.record())),
-            hard("lock-held", now -> StopGates.lockHeld(now.lock())),
-            hard("join-settings", now -> joinSettings(now.joinObstacle())),
-            hard("data-directory", now -> dataDirectory(now.data())),
-            hard("disk-space", now -> diskSpace(now.data())),
-            soft("data-unusable", now -> dataUnusable(now.cause())));
+            hard(GateId.MEMBER_IDENTIFIED, now -> memberIdentified(now.configured(), now.cluster())),
+            hard(GateId.MEMBER_DEAD, now -> now.others(others -> memberDead(others, now.seen(), now.manualCommands()))),
+            hard(GateId.QUORUM_WITHOUT_ME, now -> now.others(RecoverGates::quorumWithoutMe)),
+            soft(GateId.NO_ALARM, now -> withRemedy(StopGates.noAlarm(now.cluster(), Set.of()), SEE_STEPS)),
+            hard(GateId.NO_LEARNER_JOINING, now -> now.others(RecoverGates::noLearnerJoining)),
+            hard(GateId.ONE_LEADER, now -> now.others(RecoverGates::oneLeader)),
+            hard(GateId.NO_OTHER_DISRUPTION, now -> noOtherDisruption(now.record())),
+            hard(GateId.LOCK_HELD, now -> StopGates.lockHeld(now.lock())),
+            hard(GateId.JOIN_SETTINGS, now -> joinSettings(now.joinObstacle())),
+            hard(GateId.DATA_DIRECTORY, now -> dataDirectory(now.data())),
+            hard(GateId.DISK_SPACE, now -> diskSpace(now.data())),
+            soft(GateId.DATA_UNUSABLE, now -> dataUnusable(now.cause())));
 
     private static final String BRING_BACK_OTHERS =
             "Repair the other members first. On each of their hosts: etcd-agentctl diagnose";
@@ -136,7 +137,7 @@ public final class RecoverGates {
         return closed(
                         "This node's etcd is still running, with the data of the old cluster.",
                         "Stop it, and join the rebuilt cluster: " + OtherClusters.joinCommand(unit))
-                .of("member-dead", true, Set.of());
+                .of(GateId.MEMBER_DEAD, true, Set.of());
     }
 
     /** The member list can be trusted. This node's member need not be alive or on the list. */
@@ -350,6 +351,6 @@ public final class RecoverGates {
                         "It is not known why this member is down: " + ((FailureCause.Unknown) cause).words(),
                         "See: etcd-agentctl diagnose. If you know that its data is lost, repeat the command with"
                                 + " --override data-unusable")
-                .retryWith(RetryOption.override("data-unusable"));
+                .retryWith(RetryOption.override(GateId.DATA_UNUSABLE));
     }
 }

@@ -13,6 +13,7 @@ import io.etcdagent.daemon.etcd.MemberStatus;
 import io.etcdagent.daemon.gates.Gate.Finding;
 import io.etcdagent.daemon.unit.ManualCommands;
 import io.etcdagent.daemon.unit.UnitState;
+import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -29,12 +30,6 @@ import java.util.stream.Collectors;
  */
 public final class StartGates {
 
-    /** The gate that only waits until the others have stayed open for long enough. */
-    public static final String SETTLED = "settled";
-
-    private static final String SAME_MEMBERS = "same-members";
-    private static final String DATA_NOT_BEHIND = "data-not-behind";
-
     /**
      * What the cluster was like before the stop.
      *
@@ -48,14 +43,14 @@ public final class StartGates {
         public static final Expectation NEW_VOTER = new Expectation(Set.of(), 0, false);
     }
 
-    private static final Set<String> OVERRIDABLE = Set.of("no-alarm", SETTLED);
+    private static final Set<GateId> OVERRIDABLE = Set.of(GateId.NO_ALARM, GateId.SETTLED);
 
     private final ClusterId cluster;
     private final MemberId member;
     private final Optional<String> stoppedRun;
     private final Expectation expectation;
     private final Duration settle;
-    private final Set<String> overrides;
+    private final Set<GateId> overrides;
     private final ManualCommands manualCommands;
     private final LongSupplier nanoClock;
 
@@ -78,7 +73,7 @@ public final class StartGates {
             Optional<String> stoppedRun,
             Expectation expectation,
             Duration settle,
-            Set<String> overrides,
+            Set<GateId> overrides,
             ManualCommands manualCommands,
             LongSupplier nanoClock) {
         this.cluster = cluster;
@@ -91,7 +86,7 @@ public final class StartGates {
         this.nanoClock = nanoClock;
     }
 
-    public static Set<String> overridable() {
+    public static Set<GateId> overridable() {
         return OVERRIDABLE;
     }
 
@@ -105,21 +100,21 @@ public final class StartGates {
             leaderCommit = now.cluster().leaderCommit();
         }
         List<GateView> results = new ArrayList<>();
-        results.add(result("unit-active", unitActive(now)));
-        stoppedRun.ifPresent(stopped -> results.add(result("restarted", restarted(stopped, now))));
-        results.add(result("same-member", sameMember(now.cluster())));
-        results.add(result("local-linearizable-read", linearizableRead(now.cluster())));
-        results.add(result("applied-caught-up", appliedCaughtUp(now.cluster())));
+        results.add(result(GateId.UNIT_ACTIVE, unitActive(now)));
+        stoppedRun.ifPresent(stopped -> results.add(result(GateId.RESTARTED, restarted(stopped, now))));
+        results.add(result(GateId.SAME_MEMBER, sameMember(now.cluster())));
+        results.add(result(GateId.LOCAL_LINEARIZABLE_READ, linearizableRead(now.cluster())));
+        results.add(result(GateId.APPLIED_CAUGHT_UP, appliedCaughtUp(now.cluster())));
         if (!expectation.members().isEmpty()) {
-            results.add(result(SAME_MEMBERS, sameMembers(now.cluster())));
+            results.add(result(GateId.SAME_MEMBERS, sameMembers(now.cluster())));
         }
         if (expectation.commitIndex() > 0) {
-            results.add(result(DATA_NOT_BEHIND, dataNotBehind(now.cluster())));
+            results.add(result(GateId.DATA_NOT_BEHIND, dataNotBehind(now.cluster())));
         }
         // NOSPACE concerns the whole cluster, and says nothing about this member. Waiting for its end would take
         // forever, because the alarm can only be cleared once no member is down on purpose.
-        results.add(result("no-alarm", StopGates.noAlarm(now.cluster(), Set.of("NOSPACE"))));
-        results.add(result(SETTLED, settled(results.stream().allMatch(GateView::passed))));
+        results.add(result(GateId.NO_ALARM, StopGates.noAlarm(now.cluster(), Set.of("NOSPACE"))));
+        results.add(result(GateId.SETTLED, settled(results.stream().allMatch(GateView::passed))));
         return results;
     }
 
@@ -128,11 +123,10 @@ public final class StartGates {
      * that.
      */
     public static boolean isMismatch(List<GateView> failed) {
-        List<String> names = failed.stream()
-                .map(GateView::name)
-                .filter(name -> !name.equals(SETTLED))
-                .toList();
-        return !names.isEmpty() && Set.of(SAME_MEMBERS, DATA_NOT_BEHIND).containsAll(names);
+        List<GateView> relevant =
+                failed.stream().filter(gate -> !gate.is(GateId.SETTLED)).toList();
+        return !relevant.isEmpty()
+                && relevant.stream().allMatch(gate -> gate.is(GateId.SAME_MEMBERS) || gate.is(GateId.DATA_NOT_BEHIND));
     }
 
     /** A member that was started with force-new-cluster has the same IDs as before, and is alone. */
@@ -166,7 +160,7 @@ public final class StartGates {
         return applied >= expectation.commitIndex() ? open(evidence) : closed(evidence, remedy);
     }
 
-    private GateView result(String gate, Finding finding) {
+    private GateView result(GateId gate, Finding finding) {
         return finding.of(gate, !OVERRIDABLE.contains(gate), overrides);
     }
 

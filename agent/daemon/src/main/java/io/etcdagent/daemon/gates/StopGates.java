@@ -18,6 +18,7 @@ import io.etcdagent.daemon.etcd.MemberStatus;
 import io.etcdagent.daemon.gates.Gate.Finding;
 import io.etcdagent.daemon.unit.ManualCommands;
 import io.etcdagent.daemon.unit.UnitState;
+import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView.RetryOption;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -40,20 +41,20 @@ public final class StopGates {
 
     /** In the order in which operators read them. */
     public static final List<Gate<Situation>> GATES = List.of(
-            hard("unit-known", now -> unitKnown(now.seen(), now.manualCommands())),
+            hard(GateId.UNIT_KNOWN, now -> unitKnown(now.seen(), now.manualCommands())),
             hard(
-                    "cluster-reachable",
+                    GateId.CLUSTER_REACHABLE,
                     now -> clusterReachable(now.cluster(), now.manualCommands().unit())),
-            hard("all-members-started", now -> now.others(StopGates::allMembersStarted)),
-            hard("others-healthy", now -> now.others(StopGates::othersHealthy)),
-            hard("quorum-without-me", now -> now.others(others -> quorumWithoutMe(others, now.allowOutage()))),
-            soft("no-alarm", now -> noAlarm(now.cluster(), Set.of())),
-            soft("no-learner-joining", now -> now.others(StopGates::noLearnerJoining)),
-            hard("one-leader", now -> now.others(StopGates::oneLeader)),
-            soft("caught-up", now -> now.others(StopGates::caughtUp)),
-            hard("no-other-disruption", now -> noOtherDisruption(now.record())),
-            hard("lock-held", now -> lockHeld(now.lock())),
-            hard("same-member", now -> now.others(others -> sameMember(others, now))));
+            hard(GateId.ALL_MEMBERS_STARTED, now -> now.others(StopGates::allMembersStarted)),
+            hard(GateId.OTHERS_HEALTHY, now -> now.others(StopGates::othersHealthy)),
+            hard(GateId.QUORUM_WITHOUT_ME, now -> now.others(others -> quorumWithoutMe(others, now.allowOutage()))),
+            soft(GateId.NO_ALARM, now -> noAlarm(now.cluster(), Set.of())),
+            soft(GateId.NO_LEARNER_JOINING, now -> now.others(StopGates::noLearnerJoining)),
+            hard(GateId.ONE_LEADER, now -> now.others(StopGates::oneLeader)),
+            soft(GateId.CAUGHT_UP, now -> now.others(StopGates::caughtUp)),
+            hard(GateId.NO_OTHER_DISRUPTION, now -> noOtherDisruption(now.record())),
+            hard(GateId.LOCK_HELD, now -> lockHeld(now.lock())),
+            hard(GateId.SAME_MEMBER, now -> now.others(others -> sameMember(others, now))));
 
     /**
      * How many entries a voter may lag behind. The statuses are read milliseconds apart, and a busy cluster commits

@@ -3,14 +3,13 @@ package io.etcdagent.daemon.metrics;
 import io.etcdagent.daemon.checks.EtcdMetrics.Histogram;
 import io.etcdagent.daemon.checks.EtcdMetrics.Histogram.Bucket;
 import io.etcdagent.daemon.coordination.RestartLock;
-import io.etcdagent.daemon.gates.DiskSpaceGate;
 import io.etcdagent.daemon.gates.Gate;
 import io.etcdagent.daemon.gates.NospaceGates;
-import io.etcdagent.daemon.gates.PeerTlsGate;
 import io.etcdagent.daemon.gates.RebuildGates;
 import io.etcdagent.daemon.gates.RecoverGates;
 import io.etcdagent.daemon.gates.StopGates;
 import io.etcdagent.daemon.rollout.RolloutPlanner;
+import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.OperationEvent;
 import io.etcdagent.protocol.OperationKind;
@@ -80,15 +79,15 @@ public final class EventCounters {
             }
         }
         Stream.of(
-                        Gate.names(StopGates.GATES),
-                        Set.of(PeerTlsGate.NAME),
-                        Set.of(DiskSpaceGate.NAME),
-                        Gate.names(RecoverGates.GATES),
-                        Gate.names(RebuildGates.GATES),
-                        Gate.names(NospaceGates.GATES),
-                        RolloutPlanner.gateNames())
+                        Gate.ids(StopGates.GATES),
+                        Set.of(GateId.PEER_TLS),
+                        Set.of(GateId.DISK_SPACE),
+                        Gate.ids(RecoverGates.GATES),
+                        Gate.ids(RebuildGates.GATES),
+                        Gate.ids(NospaceGates.GATES),
+                        RolloutPlanner.gateIds())
                 .flatMap(Set::stream)
-                .forEach(gate -> count(0, REFUSALS, gate));
+                .forEach(gate -> count(0, REFUSALS, gate.wireName()));
     }
 
     private synchronized void count(long more, String metric, String... labels) {

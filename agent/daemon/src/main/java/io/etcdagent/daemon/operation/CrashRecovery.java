@@ -12,6 +12,7 @@ import io.etcdagent.daemon.time.Pulse;
 import io.etcdagent.daemon.unit.Hooks;
 import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.daemon.unit.UnitState;
+import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationState;
@@ -499,7 +500,7 @@ final class CrashRecovery {
                 Optional.empty(),
                 left.running().map(MemberStart::expectation).orElse(new StartGates.Expectation(Set.of(), 0, true)),
                 Duration.ofMillis(left.running().map(JournalEntry::settleMillis).orElse(0L)),
-                Set.copyOf(left.running().map(JournalEntry::overrides).orElse(List.of())),
+                GateId.findAll(left.running().map(JournalEntry::overrides).orElse(List.of())),
                 timer,
                 new MemberStart.Listener() {
                     @Override

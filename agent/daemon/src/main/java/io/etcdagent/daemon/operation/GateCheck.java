@@ -23,11 +23,13 @@ import io.etcdagent.daemon.gates.StopGates.RecordState;
 import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.protocol.DiagnosisReport;
 import io.etcdagent.protocol.DiagnosisReport.FindingView;
+import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
 import java.util.TreeSet;
@@ -51,8 +53,9 @@ public record GateCheck(Dependencies deps) {
     void refuseIfImpossible(OperationRequest request) throws RequestRefused {
         OperationKind kind = request.kind();
 
-        Set<String> soft = overridable(kind);
-        for (String name : overrides(request)) {
+        List<String> soft =
+                overridable(kind).stream().map(GateId::wireName).sorted().toList();
+        for (String name : overrideNames(request)) {
             if (!soft.contains(name)) {
                 throw unsupported("the gate " + name + " cannot be overridden for the operation " + kind.wireName()
                         + (soft.isEmpty() ? ", nor can any other" : "; these can: " + String.join(", ", soft)));
@@ -75,22 +78,25 @@ public record GateCheck(Dependencies deps) {
     }
 
     /** The soft gates that the request overrides. */
-    static Set<String> overrides(OperationRequest request) {
-        List<String> names = request.overrides();
-        return names == null ? Set.of() : Set.copyOf(names);
+    static Set<GateId> overrides(OperationRequest request) {
+        return GateId.findAll(overrideNames(request));
+    }
+
+    private static List<String> overrideNames(OperationRequest request) {
+        return Objects.requireNonNullElse(request.overrides(), List.of());
     }
 
     /** The names of the gates before and after the operation that can be overridden. */
-    private static Set<String> overridable(OperationKind kind) {
-        Set<String> before = switch (kind) {
+    private static Set<GateId> overridable(OperationKind kind) {
+        Set<GateId> before = switch (kind) {
             case RESTART, STOP, REBOOT_LOCK, DEFRAGMENT -> Gate.overridable(StopGates.GATES);
             case RECOVER -> Gate.overridable(RecoverGates.GATES);
             case REBUILD -> Gate.overridable(RebuildGates.GATES);
             case START, CLEAR_ALARM -> Set.of();
         };
-        Set<String> soft = new TreeSet<>(before);
+        Set<GateId> soft = new TreeSet<>(before);
         if (kind == OperationKind.DEFRAGMENT) {
-            soft.add(DiskSpaceGate.NAME);
+            soft.add(GateId.DISK_SPACE);
         }
         if (kind != OperationKind.STOP && kind != OperationKind.CLEAR_ALARM) {
             soft.addAll(StartGates.overridable());

@@ -9,6 +9,7 @@ import io.etcdagent.daemon.time.Deadline;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.daemon.unit.UnitState.ActiveState;
+import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationState;
@@ -82,7 +83,7 @@ final class MemberStart {
             Optional<String> stoppedRun,
             StartGates.Expectation expectation,
             Duration settle,
-            Set<String> overrides,
+            Set<GateId> overrides,
             RescueTimerRenewal timer,
             Listener listener) {
         this.deps = deps;
@@ -108,7 +109,7 @@ final class MemberStart {
                 Optional.ofNullable(entry.invocationBefore()),
                 expectation(entry),
                 Duration.ofMillis(entry.settleMillis()),
-                Set.copyOf(entry.overrides()),
+                GateId.findAll(entry.overrides()),
                 run.timerRenewal(),
                 run.events());
     }
@@ -295,7 +296,7 @@ final class MemberStart {
             beforeEachLook.run();
             HealthObservation observation = deps.freshLook().get();
             List<GateView> closed = Gate.closedAmong(gates.check(observation));
-            boolean settles = Gate.joinedNames(closed).equals(StartGates.SETTLED);
+            boolean settles = Gate.isOnly(GateId.SETTLED, closed);
             boolean mismatch = StartGates.isMismatch(closed);
             mismatchDeadline = mismatch
                     ? mismatchDeadline.or(() -> Optional.of(deps.time().after(MISMATCH_TIMEOUT)))

@@ -11,9 +11,9 @@ import io.etcdagent.daemon.etcd.MemberStatus;
 import io.etcdagent.daemon.etcd.Transaction;
 import io.etcdagent.daemon.gates.DiskSpaceGate;
 import io.etcdagent.daemon.gates.Gate;
-import io.etcdagent.daemon.gates.NospaceGates;
 import io.etcdagent.daemon.time.Deadline;
 import io.etcdagent.protocol.FileSize;
+import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.OperationView.DbSizeChange;
@@ -340,8 +340,7 @@ final class NospaceOperation extends Operation {
         Deadline deadline = deps.time().after(deps.verifyTimeout());
         while (true) {
             List<GateView> closed = closedGates(deps.cluster()).stream()
-                    .filter(gate -> Set.of(NospaceGates.REACHABLE, NospaceGates.ALL_HEALTHY)
-                            .contains(gate.name()))
+                    .filter(gate -> gate.is(GateId.CLUSTER_REACHABLE) || gate.is(GateId.ALL_MEMBERS_HEALTHY))
                     .toList();
             if (closed.isEmpty()) {
                 return;

@@ -1,11 +1,11 @@
 package io.etcdagent.daemon.operation;
 
 import io.etcdagent.daemon.gates.Gate;
-import io.etcdagent.daemon.gates.StartGates;
 import io.etcdagent.daemon.operation.Operation.Result;
 import io.etcdagent.daemon.time.Deadline;
 import io.etcdagent.daemon.time.Pulse;
 import io.etcdagent.daemon.time.Time;
+import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.OperationEvent;
 import io.etcdagent.protocol.OperationState;
@@ -150,7 +150,7 @@ public final class OperationEvents implements MemberStart.Listener {
             waitedFor = names;
             sayAgain = time.after(SAME_GATES_AGAIN);
             // The time left to settle changes at every look, which is not worth an event.
-            String words = names.equals(StartGates.SETTLED)
+            String words = Gate.isOnly(GateId.SETTLED, closed)
                     ? "all other start gates are open; waiting for them to stay open"
                     : "waiting for " + Gate.summary(closed);
             change(OperationState.RUNNING, view.phase(), words, closed, null);

@@ -9,6 +9,7 @@ import io.etcdagent.daemon.time.Deadline;
 import io.etcdagent.daemon.time.Pulse;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.daemon.unit.UnitException;
+import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.OperationEvent;
 import io.etcdagent.protocol.OperationKind;
@@ -308,8 +309,8 @@ public final class Operations implements AutoCloseable {
      */
     public List<GateView> closedGates(OperationRequest request) {
         List<GateView> closed = deps.gates().failing(request);
-        boolean waitsForItsTurn = closed.stream().anyMatch(gate -> gate.name().equals("lock-held"))
-                && closed.stream().noneMatch(gate -> gate.name().equals("cluster-reachable"));
+        boolean waitsForItsTurn = closed.stream().anyMatch(gate -> gate.is(GateId.LOCK_HELD))
+                && closed.stream().noneMatch(gate -> gate.is(GateId.CLUSTER_REACHABLE));
         return waitsForItsTurn ? List.of() : closed;
     }
 

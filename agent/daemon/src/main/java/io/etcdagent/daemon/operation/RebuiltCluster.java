@@ -12,6 +12,7 @@ import io.etcdagent.daemon.gates.ConfiguredMember.Listing;
 import io.etcdagent.daemon.gates.RebuildGates.DataSource;
 import io.etcdagent.daemon.gates.RecoverGates.FailureCause;
 import io.etcdagent.datadir.wal.WalWrites;
+import io.etcdagent.protocol.DiagnosisId;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.Optional;
@@ -54,13 +55,13 @@ record RebuiltCluster(Dependencies deps, ClusterView cluster) {
     FailureCause cause() {
         if (readRecord().isEmpty() && hasForeignData()) {
             return new FailureCause.OperatorDecision(
-                    "cluster-replaced",
+                    DiagnosisId.CLUSTER_REPLACED.wireName(),
                     "Cluster " + cluster.members().orElseThrow().clusterId().hex()
                             + " was not made by etcd-agentctl rebuild, and may lack writes that this node's data has.",
                     "To keep this node's cluster, stop etcd on the hosts of the other one, then run here: etcd-agentctl start. To give up this node's data: etcd-agentctl recover --yes --override data-unusable --reason 'restored by hand'");
         }
         return new FailureCause.RepairedByRecovery(
-                "cluster-rebuilt",
+                DiagnosisId.CLUSTER_REBUILT.wireName(),
                 "The cluster was rebuilt as "
                         + cluster.members().orElseThrow().clusterId().hex()
                         + ", which this node can only join as a new member."

@@ -16,6 +16,7 @@ import io.etcdagent.daemon.gates.RecoverGates.FailureCause;
 import io.etcdagent.daemon.operation.ReplacementPlan.Situation;
 import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.protocol.FileSize;
+import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationState;
@@ -47,8 +48,8 @@ final class RecoverOperation extends Operation {
     /**
      * The gates that must be open before the member is removed, regardless of the lock and of why the member is dead.
      */
-    private static final Set<String> NEEDED_FOR_REMOVAL =
-            Set.of("cluster-reachable", "quorum-without-me", "no-learner-joining", "one-leader");
+    private static final Set<GateId> NEEDED_FOR_REMOVAL =
+            Set.of(GateId.CLUSTER_REACHABLE, GateId.QUORUM_WITHOUT_ME, GateId.NO_LEARNER_JOINING, GateId.ONE_LEADER);
 
     private final SafeStop stop = new SafeStop(run);
     private final MemberReplacement replacement = new MemberReplacement(run);
@@ -240,7 +241,7 @@ final class RecoverOperation extends Operation {
             }
         }
         List<GateView> closed = Gate.closedAmong(deps.gates().dryRun(run.request())).stream()
-                .filter(gate -> NEEDED_FOR_REMOVAL.contains(gate.name()))
+                .filter(gate -> NEEDED_FOR_REMOVAL.stream().anyMatch(gate::is))
                 .toList();
         return closed.isEmpty()
                 ? Optional.empty()

@@ -4,6 +4,7 @@ import io.etcdagent.daemon.coordination.CoordinationException;
 import io.etcdagent.daemon.gates.Gate;
 import io.etcdagent.daemon.gates.NextStartGate;
 import io.etcdagent.daemon.unit.UnitException;
+import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.Phase;
@@ -56,7 +57,7 @@ final class StartOperation extends Operation {
         GateView gate = NextStartGate.beforeStart(deps.starter().check());
         // An etcd that is running already is only verified, whatever its next start would do.
         return !gate.passed() && isActive()
-                ? new GateView(gate.name(), true, true, "etcd is running already.", null, false)
+                ? new GateView(GateId.NEXT_START, true, true, "etcd is running already.", null, false)
                 : gate;
     }
 

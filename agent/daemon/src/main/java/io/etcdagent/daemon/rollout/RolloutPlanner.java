@@ -18,6 +18,7 @@ import io.etcdagent.daemon.operation.RequestRefused.Why;
 import io.etcdagent.daemon.time.Deadline;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.protocol.AgentsView.AgentView;
+import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.Problem.ConflictView;
@@ -51,10 +52,6 @@ public final class RolloutPlanner {
 
     private static final Duration LOOK_FOR_AGENTS = Duration.ofMillis(500);
 
-    private static final String MEMBERS_HEALTHY = "every-member-healthy";
-    private static final String AGENTS_PRESENT = "every-agent-present";
-    private static final String STEP_CAN_RUN = "step-can-run";
-
     private final RolloutStore store;
     private final AgentRegistry registry;
     private final Dependencies deps;
@@ -68,8 +65,8 @@ public final class RolloutPlanner {
     }
 
     /** The names of the gates for a rollout, besides the stop gates. */
-    public static Set<String> gateNames() {
-        return Set.of(MEMBERS_HEALTHY, AGENTS_PRESENT, STEP_CAN_RUN);
+    public static Set<GateId> gateIds() {
+        return Set.of(GateId.EVERY_MEMBER_HEALTHY, GateId.EVERY_AGENT_PRESENT, GateId.HOOK_RUNNABLE);
     }
 
     /**
@@ -312,8 +309,8 @@ public final class RolloutPlanner {
         return gates;
     }
 
-    private static GateView gate(String name, boolean open, String evidence, String remedy) {
-        return new GateView(name, true, open, evidence, open ? null : remedy, false);
+    private static GateView gate(GateId id, boolean open, String evidence, String remedy) {
+        return new GateView(id, true, open, evidence, open ? null : remedy, false);
     }
 
     private static GateView everyMemberHealthy(ClusterView cluster) {
@@ -323,7 +320,7 @@ public final class RolloutPlanner {
                 .toList();
         boolean open = sick.isEmpty() && !cluster.observations().isEmpty();
         return gate(
-                MEMBERS_HEALTHY,
+                GateId.EVERY_MEMBER_HEALTHY,
                 open,
                 open ? "all members are healthy" : "not healthy: " + String.join(", ", sick),
                 "see: etcd-agentctl health; a rollout starts only in a healthy cluster");
@@ -332,7 +329,7 @@ public final class RolloutPlanner {
     private GateView everyAgentPresent(ClusterView cluster, List<RolloutMemberView> members, Duration patience) {
         if (cluster.servingVoters().isEmpty()) {
             return gate(
-                    AGENTS_PRESENT,
+                    GateId.EVERY_AGENT_PRESENT,
                     false,
                     "no member can read through a quorum, so it is not known which agents are running",
                     "see: etcd-agentctl health");
@@ -341,10 +338,10 @@ public final class RolloutPlanner {
         try {
             missing = withoutAgent(members, patience);
         } catch (CoordinationException e) {
-            return gate(AGENTS_PRESENT, false, e.getMessage(), "see: etcd-agentctl health");
+            return gate(GateId.EVERY_AGENT_PRESENT, false, e.getMessage(), "see: etcd-agentctl health");
         }
         return gate(
-                AGENTS_PRESENT,
+                GateId.EVERY_AGENT_PRESENT,
                 missing.isEmpty(),
                 missing.isEmpty()
                         ? "every member has a running agent"
@@ -381,7 +378,7 @@ public final class RolloutPlanner {
     private GateView stepCanRun(String step) {
         Optional<String> obstacle = deps.steps().blocker(step);
         return gate(
-                STEP_CAN_RUN,
+                GateId.HOOK_RUNNABLE,
                 obstacle.isEmpty(),
                 obstacle.map(why -> "the step " + step + " cannot be run on this node: " + why)
                         .orElse("the step " + step + " can be run here"),
@@ -390,16 +387,16 @@ public final class RolloutPlanner {
 
     /** Used only for a dry run. When a rollout is started, the transaction makes sure that there is no other. */
     private GateView noOtherRollout(LocalNode node) {
-        String name = "no-other-rollout";
+
         try {
             Optional<Rollout> active = active(node);
             return gate(
-                    name,
+                    GateId.NO_OTHER_ROLLOUT,
                     active.isEmpty(),
                     active.map(RolloutPlanner::inTheWay).orElse("no other rollout is running or paused"),
                     "see: etcd-agentctl rollout");
         } catch (CoordinationException e) {
-            return gate(name, false, e.getMessage(), "see: etcd-agentctl status");
+            return gate(GateId.NO_OTHER_ROLLOUT, false, e.getMessage(), "see: etcd-agentctl status");
         }
     }
 }

@@ -13,6 +13,7 @@ import io.etcdagent.protocol.DiagnosisReport;
 import io.etcdagent.protocol.DiagnosisReport.FindingView;
 import io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice;
 import io.etcdagent.protocol.DiagnosisReport.RuledOutView;
+import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.GatesReport;
 import io.etcdagent.protocol.HealthReport;
@@ -45,7 +46,7 @@ public final class Samples {
     static final String OPERATION_ID = "5f3a";
 
     static final GateView FAILED_GATE =
-            new GateView("no-alarm", false, false, "NOSPACE on etcd-2", "etcdctl alarm disarm", false);
+            new GateView(GateId.NO_ALARM, false, false, "NOSPACE on etcd-2", "etcdctl alarm disarm", false);
     static final LockView LOCK = new LockView(null, List.of(), null);
     static final AlarmsView ALARMS =
             new AlarmsView(List.of(new AlarmView("7c37f7dc10558fae", "etcd-1", "NOSPACE", "It is full.", "Clear it.")));

@@ -103,13 +103,13 @@ final class DiagnosisTest {
     /** etcd itself has not logged a single line. */
     @Test
     void whatSystemdCouldNotSetUpIsNamed() {
-        FindingView cause = cause(assertFound("unit-not-set-up", ended(3, 200)));
+        FindingView cause = cause(assertFound("unit-setup-failed", ended(3, 200)));
 
         String reasons = cause.reasons().toString();
         assertTrue(
                 reasons.matches(".*WorkingDirectory= of etcd.service.*install -d -o USER /var/lib/etcd-data.*"),
                 reasons);
-        assertFound("unit-not-set-up", ended(3, 238));
+        assertFound("unit-setup-failed", ended(3, 238));
     }
 
     @Test
@@ -125,7 +125,7 @@ final class DiagnosisTest {
                         "main.main()",
                         "\tgo.etcd.io/etcd/main.go:28 +0x17");
 
-        assertEquals(List.of(panic), assertFound("ended-with-an-error", unknown).logTail());
+        assertEquals(List.of(panic), assertFound("unknown-error", unknown).logTail());
         assertFound("port-in-use", ended(3, 1).logged("listen tcp 10.0.0.1:2380: bind: address already in use", panic));
     }
 
@@ -147,8 +147,7 @@ final class DiagnosisTest {
         DiskEvidence begun = disk(State.HOLDS_FILES, 1, OptionalLong.empty(), 50_000_000_000L);
         assertMends("wiped", ended(3, 2).disk(begun).logged(WIPED));
 
-        DiagnosisReport contradicted =
-                assertFound("ended-with-an-error", ended(3, 2).logged(WIPED));
+        DiagnosisReport contradicted = assertFound("unknown-error", ended(3, 2).logged(WIPED));
         assertRuledOut("wiped", "snapshot at index 100", contradicted);
         assertFalse(contradicted.healthy());
     }
@@ -201,7 +200,7 @@ final class DiagnosisTest {
     @Test
     void noStartIsAdvisedWhileTheAgentItselfKeepsStartingEtcd() {
         assertFalse(
-                steps(assertFound("settings-refused", ended(3, 2).restarting().logged(UNKNOWN_FLAG)))
+                steps(assertFound("settings-rejected", ended(3, 2).restarting().logged(UNKNOWN_FLAG)))
                         .contains("etcd-agentctl start"));
     }
 
@@ -252,7 +251,7 @@ final class DiagnosisTest {
         String[] lines = log.split("\n", -1);
 
         FindingView cause = assertFound(
-                "settings-refused", RecoveryAdvice.NOT_RECOMMENDED, ended(3, 1).logged(lines));
+                "settings-rejected", RecoveryAdvice.NOT_RECOMMENDED, ended(3, 1).logged(lines));
 
         assertEquals(lines[lines.length - 1], cause.evidence());
     }
@@ -263,14 +262,14 @@ final class DiagnosisTest {
                 "crashed-loading-data",
                 RecoveryAdvice.OPERATOR_DECISION,
                 ended(3, 2).logged(BEGINS, OPENS_DATA, "panic: new words"));
-        assertFound("ended-with-an-error", ended(3, 2).logged(BEGINS, OPENS_DATA, RUNS, "panic: new words"));
-        assertFound("ended-with-an-error", ended(3, 1).logged("{\"level\":\"fatal\",\"msg\":\"new words\"}"));
+        assertFound("unknown-error", ended(3, 2).logged(BEGINS, OPENS_DATA, RUNS, "panic: new words"));
+        assertFound("unknown-error", ended(3, 1).logged("{\"level\":\"fatal\",\"msg\":\"new words\"}"));
     }
 
     @Test
     void aBadSettingIsReportedBesideALostDisk() {
         assertFound(
-                "wiped settings-refused", ended(3, 2).disk(bare(State.EMPTY)).logged(UNKNOWN_FLAG));
+                "wiped settings-rejected", ended(3, 2).disk(bare(State.EMPTY)).logged(UNKNOWN_FLAG));
     }
 
     @Test
@@ -305,8 +304,8 @@ final class DiagnosisTest {
 
     @Test
     void linesFromBeforeALaterStartOrAMembershipChangeAreNoEvidence() {
-        assertFound("settings-refused", ended(3, 2).logged(BEGINS, OPENS_DATA, RUNS, ROLLED_BACK, UNKNOWN_FLAG));
-        assertFound("settings-refused", ended(3, 2).loggedBefore(ROLLED_BACK).logged(UNKNOWN_FLAG));
+        assertFound("settings-rejected", ended(3, 2).logged(BEGINS, OPENS_DATA, RUNS, ROLLED_BACK, UNKNOWN_FLAG));
+        assertFound("settings-rejected", ended(3, 2).loggedBefore(ROLLED_BACK).logged(UNKNOWN_FLAG));
         assertFound(
                 "",
                 ended(3, 1).loggedBefore(BEGINS, "bind: address already in use").logged(BEGINS, OPENS_DATA));
@@ -338,12 +337,12 @@ final class DiagnosisTest {
         String exited = "etcd.service: Failed with result 'exit-code'.";
         assertEquals(
                 "new words",
-                cause(assertFound("settings-refused", ended(3, 1).logged(begins, "new words", exited)))
+                cause(assertFound("settings-rejected", ended(3, 1).logged(begins, "new words", exited)))
                         .evidence());
-        assertFound("ended-with-an-error", ended(3, 1).logged(begins, "name = m1", "new words"));
+        assertFound("unknown-error", ended(3, 1).logged(begins, "name = m1", "new words"));
         assertFound("crashed-loading-data", ended(3, 2).logged(begins, "name = m1", "panic: new words"));
         assertFound(
-                "ended-with-an-error",
+                "unknown-error",
                 ended(3, 1)
                         .logged(Collections.nCopies(50, "the end of a long log").toArray(String[]::new)));
         assertFound(
@@ -482,7 +481,7 @@ final class DiagnosisTest {
     @Test
     void howTheUnitCameToBeDownIsTold() {
         assertFound(
-                "stopped-on-purpose",
+                "stopped-for-maintenance",
                 RecoveryAdvice.NOT_RECOMMENDED,
                 down(STOPPED).keptDown());
         assertFound("stopped", down(STOPPED));

@@ -59,7 +59,7 @@ final class DiskProvocations {
                 Provocation.of(
                         "wal-emptied",
                         cluster -> spoilSegment(cluster, segment -> Files.write(segment, new byte[0])),
-                        ends(2, "cannot use none as id").isMended("log-and-state-differ")),
+                        ends(2, "cannot use none as id").isMended("wal-inconsistent")),
                 Provocation.of(
                         "wal-bit-flipped",
                         cluster -> spoilSegment(cluster, segment -> flipBit(segment, lastOf(segment, "/written/"))),
@@ -74,16 +74,16 @@ final class DiskProvocations {
                         Kind.SNAPSHOTS,
                         DiskProvocations::loseBackend,
                         ends(2, "(failed to recover v3|recovering) backend from snapshot")
-                                .isMended("backend-behind-snapshot")),
+                                .isMended("database-behind-snapshot")),
                 Provocation.of(
                         "backend-no-database",
                         DiskProvocations::overwriteBackend,
                         ends(2, "(failed to|cannot) open database.*invalid database")
-                                .isMended("backend-corrupt")),
+                                .isMended("database-corrupt")),
                 Provocation.of(
                         "backend-key-no-revision",
                         DiskProvocations::shortenRevision,
-                        ends(2, "slice bounds out of range").isMendedWithoutLine("backend-corrupt")),
+                        ends(2, "slice bounds out of range").isMendedWithoutLine("database-corrupt")),
                 Provocation.of(
                         "data-not-readable",
                         DiskProvocations::forbidReading,

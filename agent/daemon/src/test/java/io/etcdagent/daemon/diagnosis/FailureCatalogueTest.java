@@ -73,30 +73,36 @@ final class FailureCatalogueTest {
 
     private static Optional<String> mentionedIn(String line) {
         return FailureCatalogue.mentionedIn(line)
-                .map(mention -> mention.failure().id());
+                .map(mention -> mention.failure().id().wireName());
     }
 
     @ParameterizedTest
     @MethodSource("failures")
     void aFailureIsShownByLinesOfMoreThanOneVersionOrByUnitAndCluster(Failure failure) throws IOException {
         Set<String> versions = printed().stream()
-                .filter(printed -> printed.id().equals(failure.id()))
+                .filter(printed -> printed.id().equals(failure.id().wireName()))
                 .map(Printed::version)
                 .collect(Collectors.toCollection(TreeSet::new));
-        assertTrue(failure.logs().isEmpty() || versions.size() > 1, failure.id());
-        assertFalse(failure.logs().isEmpty() && failure.proof().isEmpty(), "nothing shows " + failure.id());
+        assertTrue(failure.logs().isEmpty() || versions.size() > 1, failure.id().wireName());
+        assertFalse(
+                failure.logs().isEmpty() && failure.proof().isEmpty(),
+                "nothing shows " + failure.id().wireName());
         assertFalse(failure.needs().isEmpty(), "a line alone is no diagnosis");
     }
 
     @ParameterizedTest
     @MethodSource("failures")
     void aFailureSaysAllThatAnOperatorNeedsInSentences(Failure failure) {
-        assertTrue(failure.id().matches("[a-z0-9]+(-[a-z0-9]+)*"), failure.id());
+        assertTrue(
+                failure.id().wireName().matches("[a-z0-9]+(-[a-z0-9]+)*"),
+                failure.id().wireName());
         for (String sentence : List.of(failure.meaning(), failure.avoid())) {
             assertTrue(sentence.matches("(?:[A-Z{]|etcd|systemd).*\\."), sentence);
         }
         assertTrue(failure.why().isEmpty() || failure.why().endsWith("."), failure.why());
-        assertTrue(!failure.next().isEmpty() || failure.recovery() == RecoveryAdvice.RECOMMENDED, failure.id());
+        assertTrue(
+                !failure.next().isEmpty() || failure.recovery() == RecoveryAdvice.RECOMMENDED,
+                failure.id().wireName());
         Evidence evidence = TestEvidence.of(3).evidence();
         Stream.concat(
                         Stream.of(failure.meaning(), failure.why(), failure.avoid()),
@@ -107,11 +113,13 @@ final class FailureCatalogueTest {
 
     @Test
     void idsAreUniqueAndThoseThatOthersRelyOnAreThere() {
-        List<String> ids = FailureCatalogue.ALL.stream().map(Failure::id).toList();
+        List<String> ids = FailureCatalogue.ALL.stream()
+                .map(failure -> failure.id().wireName())
+                .toList();
         assertEquals(ids.size(), Set.copyOf(ids).size(), ids.toString());
         List<String> mended = FailureCatalogue.ALL.stream()
                 .filter(failure -> failure.recovery() == RecoveryAdvice.RECOMMENDED)
-                .map(Failure::id)
+                .map(failure -> failure.id().wireName())
                 .toList();
         assertTrue(mended.containsAll(List.of("rolled-back", "wiped", "removed")), mended.toString());
     }

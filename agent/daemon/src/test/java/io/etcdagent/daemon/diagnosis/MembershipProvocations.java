@@ -36,12 +36,12 @@ final class MembershipProvocations {
                 Provocation.of(
                         "initial-cluster-too-short",
                         MembershipProvocations::leaveOneOut,
-                        ends(1, "member count is unequal").means("initial-cluster-differs")),
+                        ends(1, "member count is unequal").means("initial-cluster-mismatch")),
                 Provocation.of(
                         "peer-url-not-known",
                         MembershipProvocations::moveHouse,
                         ends(1, "unmatched member while checking PeerURLs|PeerURLs: no match found")
-                                .means("peer-urls-differ")),
+                                .means("peer-url-mismatch")),
                 Provocation.of(
                         "wrong-name",
                         MembershipProvocations::takeAnotherName,
@@ -50,7 +50,7 @@ final class MembershipProvocations {
                         "advertised-not-in-initial-cluster",
                         MembershipProvocations::advertiseSomethingElse,
                         ends(1, "but missing from --initial-advertise-peer-urls")
-                                .means("own-url-not-in-initial-cluster")),
+                                .means("peer-url-not-in-initial-cluster")),
                 Provocation.of(
                         "another-cluster",
                         MembershipProvocations::foundAnotherCluster,

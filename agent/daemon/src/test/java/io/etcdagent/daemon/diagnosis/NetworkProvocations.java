@@ -21,7 +21,7 @@ final class NetworkProvocations {
                 Provocation.of(
                         "no-peer-to-join",
                         NetworkProvocations::joinNobody,
-                        ends(1, "cannot fetch cluster info from peer urls").means("peers-not-reached")));
+                        ends(1, "cannot fetch cluster info from peer urls").means("bootstrap-peers-unreachable")));
     }
 
     private static void loseOnePeer(BreakableCluster cluster) {

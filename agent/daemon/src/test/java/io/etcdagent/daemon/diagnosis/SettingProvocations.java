@@ -20,14 +20,14 @@ final class SettingProvocations {
                         SettingProvocations::occupyPeerPort,
                         ends(1, "bind: address already in use").means("port-in-use")),
                 Provocation.of(
-                        "address-not-here",
+                        "address-not-available",
                         SettingProvocations::listenElsewhere,
-                        ends(1, "bind: cannot assign requested address").means("address-not-here")),
+                        ends(1, "bind: cannot assign requested address").means("address-not-available")),
                 Provocation.of(
                         "unknown-flag",
                         SettingProvocations::addUnknownFlag,
                         ends(2, "flag provided but not defined: -no-longer-known")
-                                .means("settings-refused")),
+                                .means("settings-rejected")),
                 Provocation.of(
                         "https-without-certificate",
                         SettingProvocations::listenWithHttps,
@@ -38,12 +38,12 @@ final class SettingProvocations {
                             cluster.broken().set("cipher-suites", "TLS_NONE");
                             cluster.broken().start();
                         },
-                        ends(1, "unexpected TLS cipher suite").means("settings-refused")),
+                        ends(1, "unexpected TLS cipher suite").means("settings-rejected")),
                 Provocation.of(
                         "malformed-setting",
                         SettingProvocations::malform,
                         ends(1, "invalid value \\\\?\"soon\\\\?\" for ETCD_HEARTBEAT_INTERVAL")
-                                .means("settings-refused")));
+                                .means("settings-rejected")));
     }
 
     private static void occupyPeerPort(BreakableCluster cluster) throws IOException {

@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.fault;
 
+import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
@@ -202,7 +203,7 @@ final class Trial {
                 any -> true);
         if (recordAlone) {
             require(
-                    closed.stream().anyMatch(gate -> gate.name().equals("no-other-disruption")),
+                    closed.stream().anyMatch(gate -> gate.is(GateId.NO_OTHER_DISRUPTION)),
                     rival().name() + " did not heed the record of " + target.name() + ": " + closed);
         }
         return ordered;

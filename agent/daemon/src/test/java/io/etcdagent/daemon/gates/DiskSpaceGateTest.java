@@ -8,6 +8,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.testing.SampleCluster;
 import io.etcdagent.protocol.FileSize;
+import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import java.util.OptionalLong;
 import java.util.Set;
@@ -18,7 +19,7 @@ import org.junit.jupiter.params.provider.CsvSource;
 class DiskSpaceGateTest {
 
     private static final long MIB = 1L << 20;
-    private static final Set<String> OVERRIDE = Set.of(DiskSpaceGate.NAME);
+    private static final Set<GateId> OVERRIDE = Set.of(GateId.DISK_SPACE);
 
     @ParameterizedTest
     @CsvSource({

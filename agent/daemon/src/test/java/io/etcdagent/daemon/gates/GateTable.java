@@ -5,6 +5,7 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.testing.SampleCluster;
+import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import java.util.List;
 import java.util.Set;
@@ -22,15 +23,25 @@ import org.junit.jupiter.params.provider.MethodSource;
  */
 abstract class GateTable {
 
-    private final List<String> inOrder;
+    private final List<GateId> inOrder;
 
     /** @param gates in the order in which they are always returned */
     GateTable(String gates) {
-        this.inOrder = List.of(gates.split(" ", -1));
+        this.inOrder = ids(gates);
+    }
+
+    private static List<GateId> ids(String names) {
+        return Stream.of(names.split(" ", -1))
+                .map(name -> GateId.find(name).orElseThrow())
+                .toList();
+    }
+
+    static GateId gateId(GateView gate) {
+        return GateId.find(gate.name()).orElseThrow();
     }
 
     /** A situation, and exactly the gates that it closes. */
-    record Case(SampleCluster cluster, String situation, Set<String> closed) {
+    record Case(SampleCluster cluster, String situation, Set<GateId> closed) {
         @Override
         public String toString() {
             return situation;
@@ -42,10 +53,10 @@ abstract class GateTable {
     }
 
     static Case closed(SampleCluster cluster, String situation, String gates) {
-        return new Case(cluster, situation, Set.of(gates.split(" ", -1)));
+        return new Case(cluster, situation, Set.copyOf(ids(gates)));
     }
 
-    abstract List<GateView> judge(SampleCluster cluster, Set<String> overrides);
+    abstract List<GateView> judge(SampleCluster cluster, Set<GateId> overrides);
 
     abstract Stream<Case> cases();
 
@@ -54,7 +65,7 @@ abstract class GateTable {
     void exactlyTheGatesThatAreConcernedCloseAndOnlyTheyHaveARemedy(Case given) {
         List<GateView> results = judge(given.cluster(), Set.of());
         assertEquals(new TreeSet<>(given.closed()), names(results, result -> !result.passed()));
-        assertEquals(inOrder, results.stream().map(GateView::name).toList());
+        assertEquals(inOrder, results.stream().map(GateTable::gateId).toList());
         for (GateView result : results) {
             assertFalse(result.evidence().isBlank(), result.name());
             assertEquals(!result.passed(), result.remedy() != null, result.name());
@@ -63,21 +74,21 @@ abstract class GateTable {
 
     @Test
     void theTableSeesEveryGateOpenAndClosed() {
-        Set<String> seenOpen = new TreeSet<>();
-        Set<String> seenClosed = new TreeSet<>();
+        Set<GateId> seenOpen = new TreeSet<>();
+        Set<GateId> seenClosed = new TreeSet<>();
         cases().forEach(given -> judge(given.cluster(), Set.of())
-                .forEach(result -> (result.passed() ? seenOpen : seenClosed).add(result.name())));
+                .forEach(result -> (result.passed() ? seenOpen : seenClosed).add(gateId(result))));
         assertEquals(new TreeSet<>(inOrder), seenOpen);
         assertEquals(new TreeSet<>(inOrder), seenClosed);
     }
 
-    private static Set<String> names(List<GateView> results, Predicate<GateView> which) {
-        return results.stream().filter(which).map(GateView::name).collect(Collectors.toCollection(TreeSet::new));
+    private static Set<GateId> names(List<GateView> results, Predicate<GateView> which) {
+        return results.stream().filter(which).map(GateTable::gateId).collect(Collectors.toCollection(TreeSet::new));
     }
 
     /** For a situation in which all gates are closed that can be closed together, and an operator overrides all. */
-    void assertOverridden(Set<String> soft, SampleCluster shut, Set<String> openAllTheSame) {
-        List<GateView> results = judge(shut, Set.copyOf(inOrder));
+    void assertOverridden(Set<GateId> soft, SampleCluster shut, Set<GateId> openAllTheSame) {
+        List<GateView> results = judge(shut, Set.of(GateId.values()));
         assertEquals(new TreeSet<>(soft), names(results, GateView::overridden));
         assertEquals(new TreeSet<>(openAllTheSame), names(results, gate -> gate.passed() && !gate.overridden()));
     }

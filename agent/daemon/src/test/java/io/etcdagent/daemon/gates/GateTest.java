@@ -2,6 +2,7 @@ package io.etcdagent.daemon.gates;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
+import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import java.util.List;
 import java.util.Set;
@@ -9,22 +10,22 @@ import org.junit.jupiter.api.Test;
 
 class GateTest {
 
-    private static final GateView LEADER = closed("one-leader", "Two leaders.");
+    private static final GateView LEADER = closed(GateId.ONE_LEADER, "Two leaders.");
 
     @Test
     void onlyASoftGateThatIsClosedCanBeOverridden() {
         List<Gate<String>> gates = List.of(
-                Gate.hard("one-leader", seen -> Gate.closed(seen, "wait")),
-                Gate.soft("no-alarm", seen -> Gate.closed(seen, "clear it")),
-                Gate.soft("caught-up", seen -> Gate.closed(seen, "wait")),
-                Gate.soft("settled", Gate::open));
+                Gate.hard(GateId.ONE_LEADER, seen -> Gate.closed(seen, "wait")),
+                Gate.soft(GateId.NO_ALARM, seen -> Gate.closed(seen, "clear it")),
+                Gate.soft(GateId.CAUGHT_UP, seen -> Gate.closed(seen, "wait")),
+                Gate.soft(GateId.SETTLED, Gate::open));
         assertEquals(
                 List.of(
-                        new GateView("one-leader", true, false, "evidence", "wait", false),
-                        new GateView("no-alarm", false, true, "evidence", "clear it", true),
-                        new GateView("caught-up", false, false, "evidence", "wait", false),
-                        new GateView("settled", false, true, "evidence", null, false)),
-                Gate.check(gates, "evidence", Set.of("one-leader", "no-alarm", "settled")));
+                        new GateView(GateId.ONE_LEADER, true, false, "evidence", "wait", false),
+                        new GateView(GateId.NO_ALARM, false, true, "evidence", "clear it", true),
+                        new GateView(GateId.CAUGHT_UP, false, false, "evidence", "wait", false),
+                        new GateView(GateId.SETTLED, false, true, "evidence", null, false)),
+                Gate.check(gates, "evidence", Set.of(GateId.ONE_LEADER, GateId.NO_ALARM, GateId.SETTLED)));
     }
 
     @Test
@@ -32,17 +33,18 @@ class GateTest {
         assertEquals("one-leader: Two leaders", Gate.summary(List.of(LEADER)));
         assertEquals(
                 "one-leader, no-alarm (one-leader: Two leaders)",
-                Gate.summary(List.of(LEADER, closed("no-alarm", "An alarm."))));
+                Gate.summary(List.of(LEADER, closed(GateId.NO_ALARM, "An alarm."))));
         assertEquals(
                 "one-leader, no-other-disruption (no-other-disruption: m2 is down)",
-                Gate.summary(List.of(LEADER, closed("no-other-disruption", "m2 is down."))));
+                Gate.summary(List.of(LEADER, closed(GateId.NO_OTHER_DISRUPTION, "m2 is down."))));
         assertEquals(
                 "no-other-disruption, cluster-reachable (cluster-reachable: No quorum)",
                 Gate.summary(List.of(
-                        closed("no-other-disruption", "m2 is down."), closed("cluster-reachable", "No quorum."))));
+                        closed(GateId.NO_OTHER_DISRUPTION, "m2 is down."),
+                        closed(GateId.CLUSTER_REACHABLE, "No quorum."))));
     }
 
-    private static GateView closed(String name, String evidence) {
+    private static GateView closed(GateId name, String evidence) {
         return new GateView(name, true, false, evidence, "wait", false);
     }
 }

@@ -19,6 +19,7 @@ import io.etcdagent.daemon.gates.RebuildGates.Peer;
 import io.etcdagent.daemon.gates.RebuildGates.Situation;
 import io.etcdagent.daemon.gates.RebuildGates.WalState;
 import io.etcdagent.daemon.testing.SampleCluster;
+import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.GateView.RetryOption;
 import java.time.Duration;
@@ -54,7 +55,7 @@ class RebuildGatesTest {
         return new Peer("peer", true, ALIVE, OptionalLong.of(50), OptionalLong.of(revision));
     }
 
-    private List<GateView> failed(Set<String> overrides) {
+    private List<GateView> failed(Set<GateId> overrides) {
         Situation now = new Situation(
                 cluster.seen(),
                 otherClusters,
@@ -66,9 +67,9 @@ class RebuildGatesTest {
                 damage,
                 confirmation,
                 SampleCluster.BY_HAND);
-        Set<String> all = new HashSet<>(overrides);
+        Set<GateId> all = new HashSet<>(overrides);
         if (lossConfirmed) {
-            all.add("members-lost");
+            all.add(GateId.MEMBERS_LOST);
         }
         return Gate.closedAmong(Gate.check(RebuildGates.GATES, now, all));
     }
@@ -77,17 +78,17 @@ class RebuildGatesTest {
         assertEquals(List.of(), failed(Set.of()));
     }
 
-    private GateView assertNoOverrideHelps(String name) {
+    private GateView assertNoOverrideHelps(GateId gate) {
         List<GateView> failed = failed(Gate.overridable(RebuildGates.GATES));
-        assertEquals(name, Gate.joinedNames(failed));
+        assertEquals(gate.wireName(), Gate.joinedNames(failed));
         return failed.get(0);
     }
 
-    private GateView assertSuggestsOverride(String name) {
+    private GateView assertSuggestsOverride(GateId gate) {
         List<GateView> failed = failed(Set.of());
-        assertEquals(name, Gate.joinedNames(failed));
-        assertEquals(RetryOption.override(name), failed.get(0).retryWith());
-        assertEquals(List.of(), failed(Set.of(name)));
+        assertEquals(gate.wireName(), Gate.joinedNames(failed));
+        assertEquals(RetryOption.override(gate), failed.get(0).retryWith());
+        assertEquals(List.of(), failed(Set.of(gate)));
         return failed.get(0);
     }
 
@@ -107,21 +108,21 @@ class RebuildGatesTest {
     void aClusterWithAQuorumIsNotRebuilt() {
         cluster = SampleCluster.lost(3);
 
-        assertNull(assertNoOverrideHelps("no-quorum").retryWith());
+        assertNull(assertNoOverrideHelps(GateId.NO_QUORUM).retryWith());
     }
 
     /** They refuse the agent's certificate or login, or only listen. */
     @Test
     void aQuorumOfRunningVotersIsNotLostEvenIfNoneResponds() {
         peers = List.of(silent(ALIVE), silent(DEAD));
-        assertNoOverrideHelps("no-quorum");
+        assertNoOverrideHelps(GateId.NO_QUORUM);
 
         peers = List.of(silent(ALIVE), silent(ALIVE));
         local = new LocalState(false, OptionalLong.empty());
-        assertNoOverrideHelps("no-quorum");
+        assertNoOverrideHelps(GateId.NO_QUORUM);
 
         cluster = SampleCluster.of(3).noList();
-        assertNoOverrideHelps("no-quorum");
+        assertNoOverrideHelps(GateId.NO_QUORUM);
     }
 
     @Test
@@ -129,7 +130,7 @@ class RebuildGatesTest {
         peers = List.of(
                 silent(DEAD), silent(DEAD), new Peer("l", false, ALIVE, OptionalLong.empty(), OptionalLong.empty()));
 
-        assertSuggestsOverride("newest-data");
+        assertSuggestsOverride(GateId.LATEST_DATA);
     }
 
     @Test
@@ -141,52 +142,52 @@ class RebuildGatesTest {
 
         peers = List.of(responding(41), silent(UNKNOWN));
 
-        assertSuggestsOverride("members-lost");
+        assertSuggestsOverride(GateId.MEMBERS_LOST);
     }
 
     @Test
     void aNodeCannotKnowWhatAQuorumOfTheOthersCommitted() {
         lossConfirmed = false;
-        assertSuggestsOverride("members-lost");
+        assertSuggestsOverride(GateId.MEMBERS_LOST);
 
         cluster = SampleCluster.of(3).noList();
-        assertSuggestsOverride("members-lost");
+        assertSuggestsOverride(GateId.MEMBERS_LOST);
     }
 
     @Test
     void aSurvivorThatListensButDoesNotRespondMayHaveNewerData() {
         fiveMembers(silent(ALIVE));
 
-        assertSuggestsOverride("newest-data");
+        assertSuggestsOverride(GateId.LATEST_DATA);
     }
 
     @Test
     void aHigherRevisionOfAPeerOrOfTheLocalDataIsLostOnlyByOverride() {
         fiveMembers(responding(42));
-        assertSuggestsOverride("newest-data");
+        assertSuggestsOverride(GateId.LATEST_DATA);
 
         fiveMembers(responding(41));
         local = new LocalState(true, OptionalLong.of(42));
-        assertSuggestsOverride("newest-data");
+        assertSuggestsOverride(GateId.LATEST_DATA);
     }
 
     @Test
     void theLossIsStatedInEntries() {
         lag = new Lag(OptionalLong.of(22), 134);
-        assertTrue(assertSuggestsOverride("newest-data").evidence().contains("112"));
+        assertTrue(assertSuggestsOverride(GateId.LATEST_DATA).evidence().contains("112"));
 
         // A backup from before the last rebuild has none of this cluster's entries.
         lag = new Lag(OptionalLong.empty(), 17);
-        assertTrue(assertSuggestsOverride("newest-data").evidence().contains("17"));
+        assertTrue(assertSuggestsOverride(GateId.LATEST_DATA).evidence().contains("17"));
     }
 
     @Test
     void committedWritesThatAreOnlyInTheWalAreLostOnlyByOverride() {
         wal = new WalState.Backlog(28, 0);
-        assertSuggestsOverride("wal-applied");
+        assertSuggestsOverride(GateId.WAL_APPLIED);
 
         wal = new WalState.Unreadable("it is missing");
-        assertSuggestsOverride("wal-applied");
+        assertSuggestsOverride(GateId.WAL_APPLIED);
 
         wal = new WalState.Backlog(0, 2);
         assertPasses();
@@ -196,7 +197,7 @@ class RebuildGatesTest {
     void aClusterThatWasRebuiltElsewhereIsJoined() {
         otherClusters = Optional.of("cluster 1f at http://127.0.0.2:2379");
 
-        assertTrue(String.valueOf(assertNoOverrideHelps("no-quorum").remedy())
+        assertTrue(String.valueOf(assertNoOverrideHelps(GateId.NO_QUORUM).remedy())
                 .endsWith(OtherClusters.joinCommand(SampleCluster.BY_HAND.unit())));
     }
 
@@ -204,22 +205,23 @@ class RebuildGatesTest {
     void whereAnotherClusterIsServedAtTheOwnEndpointNothingIsTakenFromIt() {
         cluster = cluster.servedBy(id(9), new ClusterId(0xbad));
 
-        assertNoOverrideHelps("no-quorum");
+        assertNoOverrideHelps(GateId.NO_QUORUM);
     }
 
     @Test
     void damagedDataIsUsedOnlyByOverride() {
         damage = Optional.of("at byte 4096: page 1 is not a meta page");
 
-        assertSuggestsOverride("intact-data");
+        assertSuggestsOverride(GateId.INTACT_DATA);
     }
 
     @Test
     void withoutUsableDataABackupIsNamedAsTheWayOut() {
         source = DataSource.unreadable("There is no usable data: /data does not exist.");
 
-        assertEquals("data-source", Gate.joinedNames(failed(Set.of())));
-        assertTrue(String.valueOf(assertNoOverrideHelps("data-source").remedy()).contains("--backup FILE"));
+        assertEquals(GateId.DATA_SOURCE.wireName(), Gate.joinedNames(failed(Set.of())));
+        assertTrue(String.valueOf(assertNoOverrideHelps(GateId.DATA_SOURCE).remedy())
+                .contains("--backup FILE"));
     }
 
     @Test
@@ -228,18 +230,18 @@ class RebuildGatesTest {
         assertPasses();
 
         confirmation = new Confirmation("1f", Optional.empty(), false);
-        assertNoOverrideHelps("confirmed");
+        assertNoOverrideHelps(GateId.CONFIRMED);
 
         confirmation = new Confirmation("1f", Optional.of("etcd-cluster"), false);
         assertEquals(
                 new RetryOption("--confirm", "1f"),
-                assertNoOverrideHelps("confirmed").retryWith());
+                assertNoOverrideHelps(GateId.CONFIRMED).retryWith());
     }
 
     @Test
     void aUnitThatIsNotKnownIsNotTouched() {
         cluster.unit(Optional.empty());
 
-        assertNoOverrideHelps("unit-known");
+        assertNoOverrideHelps(GateId.UNIT_KNOWN);
     }
 }

@@ -15,6 +15,7 @@ import io.etcdagent.daemon.gates.StopGates.RecordState;
 import io.etcdagent.daemon.testing.SampleCluster;
 import io.etcdagent.daemon.unit.UnitState;
 import io.etcdagent.daemon.unit.UnitState.ActiveState;
+import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import java.time.Duration;
 import java.util.List;
@@ -191,7 +192,7 @@ class RecoverGatesTest extends GateTable {
     }
 
     @Override
-    List<GateView> judge(SampleCluster cluster, Set<String> overrides) {
+    List<GateView> judge(SampleCluster cluster, Set<GateId> overrides) {
         return Gate.check(RecoverGates.GATES, cluster.recover(), overrides);
     }
 
@@ -202,7 +203,7 @@ class RecoverGatesTest extends GateTable {
 
     @Test
     void onlyWhatAHumanMayKnowBetterIsOverridden() {
-        Set<String> soft = Set.of("no-alarm", "data-unusable");
+        Set<GateId> soft = Set.of(GateId.NO_ALARM, GateId.DATA_UNUSABLE);
         SampleCluster shut = SampleCluster.lost(2)
                 .alive(1)
                 .unit(Optional.empty())
@@ -217,7 +218,7 @@ class RecoverGatesTest extends GateTable {
                 .data(MOUNTED)
                 .cause(UNKNOWN);
         assertEquals(soft, Gate.overridable(RecoverGates.GATES));
-        assertOverridden(soft, shut, Set.of("member-identified"));
+        assertOverridden(soft, shut, Set.of(GateId.MEMBER_IDENTIFIED));
     }
 
     @Test

@@ -11,6 +11,7 @@ import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.testing.SampleCluster;
 import io.etcdagent.daemon.unit.UnitState;
 import io.etcdagent.daemon.unit.UnitState.ActiveState;
+import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import java.time.Duration;
 import java.util.List;
@@ -86,12 +87,12 @@ class StartGatesTest extends GateTable {
     private StartGates.Expectation expectation = StartGates.Expectation.NEW_VOTER;
 
     private List<GateView> failed(SampleCluster cluster) {
-        return Gate.closedAmong(gates(Optional.empty(), Duration.ZERO, Set.of(StartGates.SETTLED))
-                .check(cluster.seen()));
+        return Gate.closedAmong(
+                gates(Optional.empty(), Duration.ZERO, Set.of(GateId.SETTLED)).check(cluster.seen()));
     }
 
-    private void assertMismatch(String gate, SampleCluster cluster) {
-        assertEquals(gate, Gate.joinedNames(failed(cluster)));
+    private void assertMismatch(GateId gate, SampleCluster cluster) {
+        assertEquals(gate.wireName(), Gate.joinedNames(failed(cluster)));
         assertTrue(StartGates.isMismatch(failed(cluster)));
     }
 
@@ -100,9 +101,9 @@ class StartGatesTest extends GateTable {
         expectation = new StartGates.Expectation(Set.of(id(1), id(2), id(3)), 0, true);
 
         assertEquals(List.of(), failed(SampleCluster.of(3)));
-        assertMismatch("same-members", SampleCluster.of(1));
-        assertMismatch("same-members", SampleCluster.of(4));
-        assertMismatch("same-members", SampleCluster.of(4).removed(3));
+        assertMismatch(GateId.SAME_MEMBERS, SampleCluster.of(1));
+        assertMismatch(GateId.SAME_MEMBERS, SampleCluster.of(4));
+        assertMismatch(GateId.SAME_MEMBERS, SampleCluster.of(4).removed(3));
         assertFalse(StartGates.isMismatch(failed(SampleCluster.of(4).silent(1))));
     }
 
@@ -110,8 +111,8 @@ class StartGatesTest extends GateTable {
     void aMemberThatLeadsWithOlderDataIsBehind() {
         expectation = new StartGates.Expectation(Set.of(), SampleCluster.COMMITTED + 1, true);
 
-        assertMismatch("data-not-behind", SampleCluster.of(1));
-        assertMismatch("data-not-behind", SampleCluster.of(3));
+        assertMismatch(GateId.DATA_NOT_BEHIND, SampleCluster.of(1));
+        assertMismatch(GateId.DATA_NOT_BEHIND, SampleCluster.of(3));
     }
 
     @Test
@@ -119,7 +120,7 @@ class StartGatesTest extends GateTable {
         expectation = new StartGates.Expectation(Set.of(), SampleCluster.COMMITTED, true);
 
         assertEquals(List.of(), failed(SampleCluster.of(3)));
-        assertMismatch("data-not-behind", SampleCluster.of(3).rolledBack(1));
+        assertMismatch(GateId.DATA_NOT_BEHIND, SampleCluster.of(3).rolledBack(1));
     }
 
     @Test
@@ -132,7 +133,7 @@ class StartGatesTest extends GateTable {
                 Gate.joinedNames(failed(SampleCluster.led(3, 2).saysLearner(1).applied(1, 5))));
     }
 
-    private StartGates gates(Optional<String> stoppedRun, Duration settle, Set<String> overrides) {
+    private StartGates gates(Optional<String> stoppedRun, Duration settle, Set<GateId> overrides) {
         return new StartGates(
                 SampleCluster.CLUSTER,
                 id(1),
@@ -144,12 +145,12 @@ class StartGatesTest extends GateTable {
                 () -> nanos);
     }
 
-    private StartGates gates(Duration settle, String... overrides) {
+    private StartGates gates(Duration settle, GateId... overrides) {
         return gates(Optional.of("run-1"), settle, Set.of(overrides));
     }
 
     @Override
-    List<GateView> judge(SampleCluster cluster, Set<String> overrides) {
+    List<GateView> judge(SampleCluster cluster, Set<GateId> overrides) {
         return gates(Optional.of("run-1"), cluster.settle(), overrides).check(cluster.seen());
     }
 
@@ -164,7 +165,7 @@ class StartGatesTest extends GateTable {
     void whereNothingWasStoppedAllButTheRestartIsAsked(Case given) {
         assertEquals(
                 judge(given.cluster(), Set.of()).stream()
-                        .filter(result -> !result.name().equals("restarted"))
+                        .filter(result -> !result.is(GateId.RESTARTED))
                         .toList(),
                 gates(Optional.empty(), given.cluster().settle(), Set.of())
                         .check(given.cluster().seen()));
@@ -172,7 +173,7 @@ class StartGatesTest extends GateTable {
 
     @Test
     void onlyTheseGatesMayBeOverridden() {
-        Set<String> soft = Set.of("no-alarm", "settled");
+        Set<GateId> soft = Set.of(GateId.NO_ALARM, GateId.SETTLED);
         SampleCluster everythingShut = SampleCluster.of(1)
                 .unit(Optional.empty())
                 .servedBy(id(9), FOREIGN)
@@ -187,19 +188,20 @@ class StartGatesTest extends GateTable {
     @Test
     void allMustStayWellWithoutABreak() {
         StartGates gates = gates(Duration.ofSeconds(2));
-        assertEquals(List.of("settled"), closedAt(0, gates, back()));
-        assertEquals(List.of("settled"), closedAt(1999, gates, back()));
-        assertEquals(List.of("local-linearizable-read", "settled"), closedAt(2000, gates, back().readFails(1)));
-        assertEquals(List.of("settled"), closedAt(2100, gates, back()));
-        assertEquals(List.of("settled"), closedAt(4099, gates, back()));
+        assertEquals(List.of(GateId.SETTLED), closedAt(0, gates, back()));
+        assertEquals(List.of(GateId.SETTLED), closedAt(1999, gates, back()));
+        assertEquals(
+                List.of(GateId.LOCAL_LINEARIZABLE_READ, GateId.SETTLED), closedAt(2000, gates, back().readFails(1)));
+        assertEquals(List.of(GateId.SETTLED), closedAt(2100, gates, back()));
+        assertEquals(List.of(GateId.SETTLED), closedAt(4099, gates, back()));
         assertEquals(List.of(), closedAt(4100, gates, back()));
     }
 
     @Test
     void anOverriddenAlarmIsNoBreak() {
-        StartGates gates = gates(Duration.ofSeconds(2), "no-alarm");
-        assertEquals(List.of("settled"), closedAt(0, gates, back()));
-        assertEquals(List.of("settled"), closedAt(1000, gates, back().alarm(1, "CORRUPT")));
+        StartGates gates = gates(Duration.ofSeconds(2), GateId.NO_ALARM);
+        assertEquals(List.of(GateId.SETTLED), closedAt(0, gates, back()));
+        assertEquals(List.of(GateId.SETTLED), closedAt(1000, gates, back().alarm(1, "CORRUPT")));
         assertEquals(List.of(), closedAt(2000, gates, back()));
     }
 
@@ -207,7 +209,7 @@ class StartGatesTest extends GateTable {
     @Test
     void itMustReachWhatTheLeaderHadCommittedWhenItWasFirstAsked() {
         StartGates gates = gates(Duration.ZERO);
-        assertEquals(List.of("applied-caught-up"), closedAt(0, gates, back().applied(1, COMMITTED - 1)));
+        assertEquals(List.of(GateId.APPLIED_CAUGHT_UP), closedAt(0, gates, back().applied(1, COMMITTED - 1)));
         assertEquals(
                 List.of(),
                 closedAt(100, gates, back().committed(COMMITTED + 500).applied(1, COMMITTED)));
@@ -217,14 +219,14 @@ class StartGatesTest extends GateTable {
     void whatTheLeaderHadCommittedBeforeTheStartDoesNotCount() {
         StartGates gates = gates(Duration.ZERO);
         SampleCluster starting = back().committed(COMMITTED - 500).unit(unit(ActiveState.ACTIVATING, "run-2"));
-        assertEquals(List.of("unit-active", "applied-caught-up"), closedAt(0, gates, starting));
-        assertEquals(List.of("applied-caught-up"), closedAt(100, gates, back().applied(1, COMMITTED - 500)));
+        assertEquals(List.of(GateId.UNIT_ACTIVE, GateId.APPLIED_CAUGHT_UP), closedAt(0, gates, starting));
+        assertEquals(List.of(GateId.APPLIED_CAUGHT_UP), closedAt(100, gates, back().applied(1, COMMITTED - 500)));
     }
 
-    private List<String> closedAt(long millis, StartGates gates, SampleCluster cluster) {
+    private List<GateId> closedAt(long millis, StartGates gates, SampleCluster cluster) {
         nanos = Duration.ofMillis(millis).toNanos();
         return Gate.closedAmong(gates.check(cluster.seen())).stream()
-                .map(GateView::name)
+                .map(GateTable::gateId)
                 .toList();
     }
 

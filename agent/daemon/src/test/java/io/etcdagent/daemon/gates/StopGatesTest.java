@@ -13,6 +13,7 @@ import io.etcdagent.daemon.gates.StopGates.RecordState;
 import io.etcdagent.daemon.testing.SampleCluster;
 import io.etcdagent.daemon.unit.UnitState;
 import io.etcdagent.daemon.unit.UnitState.ActiveState;
+import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import java.time.Duration;
 import java.util.List;
@@ -194,7 +195,7 @@ class StopGatesTest extends GateTable {
     }
 
     @Override
-    List<GateView> judge(SampleCluster cluster, Set<String> overrides) {
+    List<GateView> judge(SampleCluster cluster, Set<GateId> overrides) {
         return Gate.check(StopGates.GATES, cluster.stop(), overrides);
     }
 
@@ -205,7 +206,7 @@ class StopGatesTest extends GateTable {
 
     @Test
     void onlyTheseGatesMayBeOverridden() {
-        Set<String> soft = Set.of("no-alarm", "no-learner-joining", "caught-up");
+        Set<GateId> soft = Set.of(GateId.NO_ALARM, GateId.NO_LEARNER_JOINING, GateId.CAUGHT_UP);
         SampleCluster everythingShut = SampleCluster.of(1)
                 .unit(Optional.empty())
                 .unstarted(2, true)

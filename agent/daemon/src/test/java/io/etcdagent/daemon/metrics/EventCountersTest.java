@@ -164,7 +164,7 @@ class EventCountersTest {
     }
 
     private static GateView gate(String name) {
-        return new GateView(name, true, false, "evidence", "remedy", false);
+        return new GateView(name, true, false, "evidence", "remedy", false, null, null);
     }
 
     private static OperationEvent event(long millis, Phase phase, OperationState state, GateView... gates) {

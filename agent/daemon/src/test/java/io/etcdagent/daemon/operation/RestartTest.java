@@ -9,7 +9,6 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import io.etcdagent.daemon.cluster.HealthObservation;
 import io.etcdagent.daemon.coordination.DisruptionRecord;
 import io.etcdagent.daemon.gates.Gate;
-import io.etcdagent.daemon.gates.NextStartGate;
 import io.etcdagent.daemon.gates.StartGates;
 import io.etcdagent.daemon.preflight.PreflightFinding;
 import io.etcdagent.daemon.storage.AtomicFile;
@@ -22,6 +21,7 @@ import io.etcdagent.daemon.time.Time;
 import io.etcdagent.daemon.unit.RescueTimer;
 import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.daemon.unit.UnitState;
+import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.OperationView;
@@ -185,7 +185,7 @@ final class RestartTest {
         OperationView ended = restart();
 
         assertEquals(OperationState.REFUSED, ended.state(), ended::toString);
-        assertEquals(NextStartGate.NAME, Gate.joinedNames(ended.gates()));
+        assertEquals(GateId.NEXT_START.wireName(), Gate.joinedNames(ended.gates()));
         assertFalse(steps.contains("stop"), steps.toString());
         assertEquals(Optional.empty(), recordLeft);
     }

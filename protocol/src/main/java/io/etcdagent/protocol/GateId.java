@@ -1,0 +1,77 @@
+package io.etcdagent.protocol;
+
+import java.util.Collection;
+import java.util.Optional;
+import java.util.Set;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
+
+/**
+ * Identifies a gate. Messages carry the wire name as a string, so that a client can still display a gate that was added
+ * in a later version of the agent.
+ */
+public enum GateId implements WireEnum {
+    // Before a stop
+    UNIT_KNOWN,
+    CLUSTER_REACHABLE,
+    ALL_MEMBERS_STARTED,
+    OTHERS_HEALTHY,
+    QUORUM_WITHOUT_ME,
+    NO_ALARM,
+    NO_LEARNER_JOINING,
+    ONE_LEADER,
+    CAUGHT_UP,
+    NO_OTHER_DISRUPTION,
+    LOCK_HELD,
+    SAME_MEMBER,
+    PEER_TLS,
+    DISK_SPACE,
+    NEXT_START,
+
+    // After a start
+    UNIT_ACTIVE,
+    RESTARTED,
+    LOCAL_LINEARIZABLE_READ,
+    APPLIED_CAUGHT_UP,
+    SAME_MEMBERS,
+    DATA_NOT_BEHIND,
+    SETTLED,
+
+    // Before a recovery
+    MEMBER_IDENTIFIED,
+    MEMBER_DEAD,
+    JOIN_SETTINGS,
+    DATA_DIRECTORY,
+    DATA_UNUSABLE,
+
+    // Before a rebuild
+    NO_QUORUM,
+    MEMBERS_LOST,
+    DATA_SOURCE,
+    INTACT_DATA,
+    WAL_APPLIED,
+    LATEST_DATA,
+    CONFIRMED,
+
+    // Before the NOSPACE alarm is cleared
+    NO_SPACE_ALARM,
+    NO_OTHER_ALARM,
+    ALL_MEMBERS_HEALTHY,
+    LOCK_FREE,
+
+    // Before a rollout
+    EVERY_MEMBER_HEALTHY,
+    EVERY_AGENT_PRESENT,
+    HOOK_RUNNABLE,
+    NO_OTHER_ROLLOUT;
+
+    /** Returns the gate with the given wire name, or empty if this version has no such gate. */
+    public static Optional<GateId> find(String wireName) {
+        return Stream.of(values()).filter(id -> id.wireName().equals(wireName)).findFirst();
+    }
+
+    /** Returns the gates with the given wire names, skipping unknown names. */
+    public static Set<GateId> findAll(Collection<String> wireNames) {
+        return wireNames.stream().flatMap(name -> find(name).stream()).collect(Collectors.toUnmodifiableSet());
+    }
+}
