@@ -467,7 +467,7 @@ final class Agent implements AutoCloseable {
         return Stream.of(
                         mismatch(cluster().localMember()),
                         tls.flatMap(CurrentTls::fault).map(fault -> "The TLS files cannot be used: " + fault + "."),
-                        tlsListener.flatMap(TlsListener::fault),
+                        tlsListener.flatMap(TlsListener::error),
                         // An agent that cannot read the rollout takes no part in it, and operators must know that.
                         rollouts.notUnderstood().map(why -> "This agent ignores the rollout: " + why + "."))
                 .flatMap(Optional::stream)
@@ -481,7 +481,7 @@ final class Agent implements AutoCloseable {
         unixListener = Optional.of(UnixListener.open(
                 config.socket(),
                 routes,
-                HttpServer.Limits.ofThisMachine(),
+                HttpServer.Limits.local(),
                 threads.eventLoop,
                 threads.workers,
                 threads.observers,

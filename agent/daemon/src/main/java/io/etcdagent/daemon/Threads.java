@@ -34,10 +34,10 @@ final class Threads implements AutoCloseable {
     final ExecutorService askers = poolWithoutQueue("ask");
 
     /** For requests on the control socket from callers who may do everything, and for the metrics port. */
-    final ThreadPoolExecutor workers = HttpServer.workers(WORKERS, WAITING_REQUESTS, "worker");
+    final ThreadPoolExecutor workers = HttpServer.newWorkerPool(WORKERS, WAITING_REQUESTS, "worker");
 
     /** For requests on the control socket from callers with read-only access. */
-    final ThreadPoolExecutor observers = HttpServer.workers(OBSERVERS, WAITING_REQUESTS, "observer");
+    final ThreadPoolExecutor observers = HttpServer.newWorkerPool(OBSERVERS, WAITING_REQUESTS, "observer");
 
     /** For reading etcd's data, and for subscribing to events. */
     final ExecutorService inspectors = poolWithoutQueue("inspect");

@@ -89,12 +89,12 @@ public final class AgentRoutes {
                 get(
                         Routes.OPERATIONS,
                         request -> new OperationsView(agent.operations().operations())),
-                get(OPERATION, request -> agent.operations().operation(request.variable("id"))),
+                get(OPERATION, request -> agent.operations().operation(request.pathVariable("id"))),
                 events(OPERATION + Routes.EVENTS, this::operationEvents),
                 mutating(
                         Method.DELETE,
                         OPERATION,
-                        request -> agent.operations().cancel(request.variable("id"), request.caller())),
+                        request -> agent.operations().cancel(request.pathVariable("id"), request.caller())),
                 new Route(Method.POST, Routes.ROLLOUTS, Role.OPERATE, Routes.JSON, this::startRollout),
                 get(Routes.ROLLOUTS, request -> agent.rollouts().rollouts()),
                 get(Routes.ROLLOUT, request -> agent.rollouts().rollout()),
@@ -175,7 +175,7 @@ public final class AgentRoutes {
     }
 
     private Response health(Request request) throws ApiException {
-        HealthReport report = request.flag("fresh")
+        HealthReport report = request.booleanParameter("fresh")
                 ? agent.health().freshHealth()
                 : agent.health().health();
         return document(report.verdict() == Verdict.UNAVAILABLE ? 503 : 200, report);
@@ -186,14 +186,15 @@ public final class AgentRoutes {
         HealthReport report = agent.health().health();
         NodeHealth node = report.node();
         if (node.stale()) {
-            throw ProblemType.NOT_READY.refusal("Member " + node.memberName() + ": the health report is stale; it was"
-                    + " made at " + node.checkedAt() + ", " + node.ageMillis() + " ms ago.");
+            throw ProblemType.NOT_READY.toException(
+                    "Member " + node.memberName() + ": the health report is stale; it was" + " made at "
+                            + node.checkedAt() + ", " + node.ageMillis() + " ms ago.");
         }
         if (report.verdict() == Verdict.UNAVAILABLE) {
             String reasons = Stream.concat(node.reasons().stream(), report.cluster().reasons().stream())
                     .distinct()
                     .collect(Collectors.joining("; "));
-            throw ProblemType.NOT_READY.refusal("Member " + node.memberName() + " is "
+            throw ProblemType.NOT_READY.toException("Member " + node.memberName() + " is "
                     + node.verdict().wireName() + ", the cluster is "
                     + report.cluster().verdict().wireName() + ": " + reasons);
         }
@@ -204,11 +205,11 @@ public final class AgentRoutes {
         OperationRequest body = RequestParser.operation(request);
         OperationView operation =
                 agent.operations().start(body, RequestParser.idempotencyKey(request, body), request.caller());
-        return document(202, operation).with("Location", Routes.operation(operation.id()));
+        return document(202, operation).withHeader("Location", Routes.operation(operation.id()));
     }
 
     private Response operationEvents(Request request) {
-        String id = request.variable("id");
+        String id = request.pathVariable("id");
         return new Response.Events<OperationEvent>(
                 subscriber -> agent.operations().followOperation(id, subscriber));
     }
@@ -217,7 +218,7 @@ public final class AgentRoutes {
         RolloutRequest body = RequestParser.rollout(request);
         RolloutView rollout =
                 agent.rollouts().startRollout(body, RequestParser.idempotencyKey(request, body), request.caller());
-        return document(202, rollout).with("Location", Routes.ROLLOUT);
+        return document(202, rollout).withHeader("Location", Routes.ROLLOUT);
     }
 
     private Response startBackup(Request request) throws ApiException {
@@ -249,20 +250,20 @@ public final class AgentRoutes {
 
     private Response keys(Request request) throws ApiException {
         KeysQuery query = new KeysQuery(
-                request.bytes("prefix"),
+                request.bytesParameter("prefix"),
                 revision(request),
                 isSerializable(request),
-                request.flag("keysOnly"),
+                request.booleanParameter("keysOnly"),
                 valueBytes(request, 0));
         if (query.keysOnly() && query.valueBytes() > 0) {
-            throw ProblemType.BAD_REQUEST.refusal("keysOnly and valueBytes contradict each other.");
+            throw ProblemType.BAD_REQUEST.toException("keysOnly and valueBytes contradict each other.");
         }
         return jsonLines(query);
     }
 
     private Response key(Request request) throws ApiException {
         return jsonLines(new KeyQuery(
-                request.variableBytes("key"),
+                request.pathVariableBytes("key"),
                 revision(request),
                 isSerializable(request),
                 valueBytes(request, Integer.MAX_VALUE)));
@@ -270,8 +271,8 @@ public final class AgentRoutes {
 
     private Response tables(Request request) throws ApiException {
         return jsonLines(new TablesQuery(
-                request.bytes("prefix"),
-                (int) request.number("depth", DEFAULT_DEPTH, MAX_DEPTH),
+                request.bytesParameter("prefix"),
+                (int) request.longParameter("depth", DEFAULT_DEPTH, MAX_DEPTH),
                 revision(request),
                 isSerializable(request)));
     }
@@ -284,11 +285,12 @@ public final class AgentRoutes {
         return streamingBody(
                 Routes.JSON_LINES,
                 true,
-                new WatchQuery(request.bytes("prefix"), revision(request), valueBytes(request, Integer.MAX_VALUE)));
+                new WatchQuery(
+                        request.bytesParameter("prefix"), revision(request), valueBytes(request, Integer.MAX_VALUE)));
     }
 
     private Response snapshot(Request request) throws ApiException {
-        return streamingBody(Routes.OCTET_STREAM, false, new SnapshotQuery(request.text("member")));
+        return streamingBody(Routes.OCTET_STREAM, false, new SnapshotQuery(request.stringParameter("member")));
     }
 
     private Response jsonLines(Query query) {
@@ -300,15 +302,15 @@ public final class AgentRoutes {
     }
 
     private static long revision(Request request) throws ApiException {
-        return request.number("revision", 0, Long.MAX_VALUE);
+        return request.longParameter("revision", 0, Long.MAX_VALUE);
     }
 
     /** Whether the client accepts the answer of one member, which may be old. If not, a quorum is needed. */
     private static boolean isSerializable(Request request) throws ApiException {
-        return request.choice("consistency", "l", "s");
+        return request.booleanParameter("consistency", "l", "s");
     }
 
     private static int valueBytes(Request request, int defaultValue) throws ApiException {
-        return (int) request.number("valueBytes", defaultValue, Integer.MAX_VALUE);
+        return (int) request.longParameter("valueBytes", defaultValue, Integer.MAX_VALUE);
     }
 }

@@ -28,13 +28,13 @@ public final class DataApi implements AgentApi.Data {
             reader.answer(query, output);
         } catch (EtcdException e) {
             if (query instanceof WatchQuery && e.oldestRevision().isPresent()) {
-                throw ProblemType.COMPACTED.refusal(e.getMessage()
+                throw ProblemType.COMPACTED.toException(e.getMessage()
                         + ". Changes not shown yet are lost. Continue with: etcd-agentctl watch --rev "
                         + e.oldestRevision().getAsLong());
             }
             throw toApiException(e, !query.stale());
         } catch (TooManyReads e) {
-            throw ProblemType.BUSY.refusal(
+            throw ProblemType.BUSY.toException(
                     e.getMessage() + ". Nothing was read; try again when one of them has finished.");
         }
     }
@@ -67,21 +67,21 @@ public final class DataApi implements AgentApi.Data {
         // A member that is cut off from the others answers with this error.
         boolean noLeader = message.contains("etcdserver: no leader");
         return switch (noLeader ? EtcdException.Kind.UNREACHABLE : e.kind()) {
-            case PERMISSION_DENIED -> ProblemType.DENIED_BY_ETCD.refusal(message);
+            case PERMISSION_DENIED -> ProblemType.DENIED_BY_ETCD.toException(message);
             case COMPACTED ->
-                ProblemType.COMPACTED.refusal(message
+                ProblemType.COMPACTED.toException(message
                         + ". An answer that had started is incomplete. Try again without a revision"
                         + e.oldestRevision().stream()
                                 .mapToObj(oldest -> ", or with revision " + oldest + " (the oldest) or later")
                                 .collect(Collectors.joining()));
-            case NOT_FOUND -> ProblemType.NOT_FOUND.refusal(message);
+            case NOT_FOUND -> ProblemType.NOT_FOUND.toException(message);
             case UNREACHABLE, TIMEOUT ->
-                ProblemType.UNAVAILABLE.refusal(message
+                ProblemType.UNAVAILABLE.toException(message
                         + (linearizable
                                 ? ". Without a quorum only --consistency=s works: it reads from one member, whose data"
                                         + " may be stale; see: etcd-agentctl health"
                                 : "; see: etcd-agentctl health"));
-            case NO_SPACE, REFUSED -> ProblemType.CONFLICT.refusal(message);
+            case NO_SPACE, REFUSED -> ProblemType.CONFLICT.toException(message);
         };
     }
 }

@@ -115,7 +115,7 @@ public final class LockApi implements AgentApi.Locks {
                     caller.name(),
                     request.force());
         } catch (RequestRefused e) {
-            throw ProblemType.CONFLICT.refusal(e.words());
+            throw ProblemType.CONFLICT.toException(e.words());
         } catch (CoordinationException e) {
             throw quorumUnavailable(e);
         }
@@ -139,7 +139,7 @@ public final class LockApi implements AgentApi.Locks {
             return new AlarmsView(
                     alarms.stream().map(alarm -> toView(alarm, memberList)).toList());
         } catch (EtcdException e) {
-            throw ProblemType.UNAVAILABLE.refusal(
+            throw ProblemType.UNAVAILABLE.toException(
                     "the alarms cannot be read: " + e.getMessage() + "; see: etcd-agentctl health");
         }
     }
@@ -176,7 +176,7 @@ public final class LockApi implements AgentApi.Locks {
 
     /** The error for requests that need data that the agents share in etcd, when it cannot be read. */
     static ApiException quorumUnavailable(CoordinationException failure) {
-        return ProblemType.UNAVAILABLE.refusal(failure.getMessage()
+        return ProblemType.UNAVAILABLE.toException(failure.getMessage()
                 + "; without a quorum lock, record and rollouts cannot be read; see: etcd-agentctl health");
     }
 }

@@ -80,7 +80,7 @@ public final class OperationsApi implements AgentApi.Operations {
         }
         if (!failedGates.isEmpty()) {
             refusalListener.accept(failedGates);
-            throw new ApiException(ProblemType.REFUSED_BY_GATE.because(
+            throw new ApiException(ProblemType.REFUSED_BY_GATE.toProblem(
                     request.kind().nothingDone() + ": blocked by " + Gate.summary(failedGates) + "; see: etcd-agentctl "
                             + (request.kind() == OperationKind.RECOVER ? "recover --dry-run" : "gates"),
                     failedGates));
@@ -133,9 +133,9 @@ public final class OperationsApi implements AgentApi.Operations {
     @Override
     public Runnable followOperation(String id, Subscriber<? super OperationEvent> subscriber) throws ApiException {
         return events(id).listen(event -> {
-            subscriber.next(event);
+            subscriber.onNext(event);
             if (isFinished(event)) {
-                subscriber.end();
+                subscriber.onComplete();
             }
         });
     }
@@ -144,12 +144,12 @@ public final class OperationsApi implements AgentApi.Operations {
         String message = e.words();
         return new ApiException(
                 switch (e.why()) {
-                    case GATE -> ProblemType.REFUSED_BY_GATE.because(message, e.closedGates());
-                    case CONFLICT -> ProblemType.CONFLICT.because(message, e.inTheWay());
-                    case KEY_REUSED -> ProblemType.IDEMPOTENCY_KEY_REUSED.because(message, e.inTheWay());
-                    case UNSUPPORTED -> ProblemType.BAD_REQUEST.because(message);
-                    case NOT_READY -> ProblemType.NOT_READY.because(message);
-                    case NOT_FOUND -> ProblemType.NOT_FOUND.because(message);
+                    case GATE -> ProblemType.REFUSED_BY_GATE.toProblem(message, e.closedGates());
+                    case CONFLICT -> ProblemType.CONFLICT.toProblem(message, e.inTheWay());
+                    case KEY_REUSED -> ProblemType.IDEMPOTENCY_KEY_REUSED.toProblem(message, e.inTheWay());
+                    case UNSUPPORTED -> ProblemType.BAD_REQUEST.toProblem(message);
+                    case NOT_READY -> ProblemType.NOT_READY.toProblem(message);
+                    case NOT_FOUND -> ProblemType.NOT_FOUND.toProblem(message);
                 });
     }
 }

@@ -137,7 +137,7 @@ final class RequestParser {
         try {
             return Messages.readStrict(request.body().getBytes(StandardCharsets.UTF_8), type);
         } catch (MalformedMessageException e) {
-            throw ProblemType.BAD_REQUEST.refusal(
+            throw ProblemType.BAD_REQUEST.toException(
                     "The request body cannot be read: " + e.getMessage() + ". Nothing was done.");
         }
     }
@@ -170,7 +170,7 @@ final class RequestParser {
 
     private static void require(boolean condition, String message) throws ApiException {
         if (!condition) {
-            throw ProblemType.BAD_REQUEST.refusal(message + " Nothing was done.");
+            throw ProblemType.BAD_REQUEST.toException(message + " Nothing was done.");
         }
     }
 }

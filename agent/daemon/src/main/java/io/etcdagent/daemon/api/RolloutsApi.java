@@ -69,7 +69,7 @@ public final class RolloutsApi implements AgentApi.Rollouts {
     public RolloutView rollout() throws ApiException {
         try {
             return rollouts.read()
-                    .orElseThrow(() -> ProblemType.NOT_FOUND.refusal("this cluster has never had a rollout"));
+                    .orElseThrow(() -> ProblemType.NOT_FOUND.toException("this cluster has never had a rollout"));
         } catch (CoordinationException e) {
             throw toApiException(e);
         }
@@ -81,7 +81,7 @@ public final class RolloutsApi implements AgentApi.Rollouts {
      */
     private static ApiException toApiException(CoordinationException failure) {
         return failure instanceof CoordinationException.NotUnderstood
-                ? ProblemType.CONFLICT.refusal(failure.getMessage())
+                ? ProblemType.CONFLICT.toException(failure.getMessage())
                 : LockApi.quorumUnavailable(failure);
     }
 
@@ -118,9 +118,9 @@ public final class RolloutsApi implements AgentApi.Rollouts {
             }
             lastRevision = rollout.revision();
             ended = !rollout.id().equals(id) || rollout.isIdle();
-            subscriber.next(rollout);
+            subscriber.onNext(rollout);
             if (ended) {
-                subscriber.end();
+                subscriber.onComplete();
             }
         }
     }

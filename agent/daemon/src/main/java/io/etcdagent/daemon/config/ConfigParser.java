@@ -153,11 +153,13 @@ final class ConfigParser {
             return Optional.empty();
         }
         return address.map(listen -> new TlsListener.Settings(
-                listen, new TlsListener.Files(certificate.orElseThrow(), key.orElseThrow(), ca.orElseThrow()), roles));
+                listen,
+                new TlsListener.TlsFiles(certificate.orElseThrow(), key.orElseThrow(), ca.orElseThrow()),
+                roles));
     }
 
     private List<CertificateRoles.Name> names(Setting setting) {
-        return parse(setting, CertificateRoles.Name::list, NAMES, List.of());
+        return parse(setting, CertificateRoles.Name::parseList, NAMES, List.of());
     }
 
     private OptionalDouble threshold(Check check) {

@@ -154,7 +154,7 @@ public record ConfigReport(
                         found.tls().flatMap(ConfigReport::unusable),
                         found.login().flatMap(EtcdLogin::fault).map(fault -> Problem.blocking(fault, "")),
                         found.remote()
-                                .flatMap(listener -> listener.files().fault())
+                                .flatMap(listener -> listener.files().validate())
                                 .map(fault -> Problem.blocking(
                                         "The TLS listener stays closed until its files can be used: " + fault,
                                         "See ETCD_AGENT_LISTEN_CERT, _KEY and _CACERT in /etc/default/etcd-agent"))))

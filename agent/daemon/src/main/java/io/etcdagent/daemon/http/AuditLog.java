@@ -17,78 +17,79 @@ import org.slf4j.LoggerFactory;
 public final class AuditLog {
 
     /** Enough for a request with the longest reason, and all gates that it overrides. */
-    private static final int BODY_CHARACTERS = 2000;
+    private static final int MAX_BODY_LENGTH = 2000;
 
     /** More than there are routes. With lines of the usual length this is some 100 KiB per minute. */
-    private static final int LINES_OF_A_CLIENT = 60;
+    private static final int MAX_LINES_PER_CLIENT = 60;
 
-    private static final int CLIENTS = 64;
+    private static final int MAX_CLIENTS = 64;
 
     /** Control and format characters. */
-    private static final Pattern HARMFUL = Pattern.compile("[\\p{Cc}\\p{Cf}]");
+    private static final Pattern UNSAFE_CHARACTERS = Pattern.compile("[\\p{Cc}\\p{Cf}]");
 
     private final Logger log = LoggerFactory.getLogger("audit");
-    private final LineLimit limit;
+    private final LogRateLimiter rateLimiter;
 
     /** @param nanoClock {@link System#nanoTime} */
     public AuditLog(LongSupplier nanoClock) {
-        this.limit = new LineLimit(log, LINES_OF_A_CLIENT, CLIENTS, nanoClock);
+        this.rateLimiter = new LogRateLimiter(log, MAX_LINES_PER_CLIENT, MAX_CLIENTS, nanoClock);
     }
 
-    void record(Request request, Response.Document answer) {
-        if (mayWrite(request.caller())) {
-            String outcome = answer.status() < 400 ? answer.headers().getOrDefault("Location", "") : answer.body();
+    void record(Request request, Response.Document response) {
+        if (shouldLog(request.caller())) {
+            String outcome =
+                    response.status() < 400 ? response.headers().getOrDefault("Location", "") : response.body();
             log.info(
                     "{} {} {} -> {} {}",
-                    who(request.caller()),
-                    what(request),
-                    printable(request.body(), BODY_CHARACTERS),
-                    answer.status(),
-                    printable(outcome));
+                    describeCaller(request.caller()),
+                    describeRequest(request),
+                    sanitize(request.body(), MAX_BODY_LENGTH),
+                    response.status(),
+                    sanitize(outcome));
         }
     }
 
     /** Logs that data is about to be read. */
-    void reads(Request request) {
-        if (mayWrite(request.caller())) {
-            log.info("{} {} -> reads data", who(request.caller()), what(request));
+    void recordRead(Request request) {
+        if (shouldLog(request.caller())) {
+            log.info("{} {} -> reads data", describeCaller(request.caller()), describeRequest(request));
         }
     }
 
     /** Logs a request that could not be parsed; it may have been meant to change something. */
-    void unread(Caller caller, Problem problem) {
-        if (limit.admits(kind(caller))) {
+    void recordMalformed(Caller caller, Problem problem) {
+        if (rateLimiter.tryAcquire(rateLimitKey(caller))) {
             log.info(
                     "{} sent an unreadable request -> {} {}",
-                    who(caller),
+                    describeCaller(caller),
                     problem.status(),
-                    printable(problem.detail()));
+                    sanitize(problem.detail()));
         }
     }
 
-    private boolean mayWrite(Caller caller) {
-        return caller.role().includes(Role.OPERATE) || limit.admits(kind(caller));
+    private boolean shouldLog(Caller caller) {
+        return caller.role().includes(Role.OPERATE) || rateLimiter.tryAcquire(rateLimitKey(caller));
     }
 
-    private static String kind(Caller caller) {
+    private static String rateLimitKey(Caller caller) {
         return caller.client() + " role=" + caller.role().wireName();
     }
 
-    private static String who(Caller caller) {
+    private static String describeCaller(Caller caller) {
         return caller.name() + " role=" + caller.role().wireName();
     }
 
-    private static String what(Request request) {
-        return printable(request.method()) + ' ' + printable(request.target());
+    private static String describeRequest(Request request) {
+        return sanitize(request.method()) + ' ' + sanitize(request.target());
     }
 
     /** Text from clients, made safe for the log: it cannot start a line of its own, or control a terminal. */
-    static String printable(String text) {
-        return HARMFUL.matcher(text).replaceAll("?");
+    static String sanitize(String text) {
+        return UNSAFE_CHARACTERS.matcher(text).replaceAll("?");
     }
 
     /** The same, cut to a length. */
-    static String printable(String text, int most) {
-        return printable(text.length() <= most ? text : text.substring(0, most) + "...");
+    static String sanitize(String text, int maxLength) {
+        return sanitize(text.length() <= maxLength ? text : text.substring(0, maxLength) + "...");
     }
 }

@@ -20,9 +20,9 @@ public record CertificateRoles(List<Name> observe, List<Name> inspect, List<Name
     /**
      * The role that a certificate has.
      *
-     * @param by the configured name that matched; empty if none did
+     * @param matchedName the configured name that matched; empty if none did
      */
-    record Grant(Role role, Optional<Name> by) {}
+    record Grant(Role role, Optional<Name> matchedName) {}
 
     /** The highest role that a name in the certificate gives. */
     Grant grant(X509Certificate certificate) {
@@ -34,7 +34,7 @@ public record CertificateRoles(List<Name> observe, List<Name> inspect, List<Name
 
     private static Optional<Grant> grant(Role role, List<Name> names, X509Certificate certificate) {
         return names.stream()
-                .filter(name -> name.isIn(certificate))
+                .filter(name -> name.matches(certificate))
                 .findFirst()
                 .map(name -> new Grant(role, Optional.of(name)));
     }
@@ -51,7 +51,7 @@ public record CertificateRoles(List<Name> observe, List<Name> inspect, List<Name
          *
          * @throws IllegalArgumentException if it is malformed
          */
-        public static List<Name> list(String text) {
+        public static List<Name> parseList(String text) {
             return text.isBlank()
                     ? List.of()
                     : Stream.of(text.split(",", -1))
@@ -80,23 +80,23 @@ public record CertificateRoles(List<Name> observe, List<Name> inspect, List<Name
         }
 
         /** Whether the certificate has this name. A certificate that cannot be parsed has no names. */
-        private boolean isIn(X509Certificate certificate) {
+        private boolean matches(X509Certificate certificate) {
             try {
-                return CertificateNames.of(certificate, kind).stream().anyMatch(this::means);
+                return CertificateNames.of(certificate, kind).stream().anyMatch(this::matchesValue);
             } catch (CertificateParsingException e) {
                 return false;
             }
         }
 
-        private boolean means(String certified) {
+        private boolean matchesValue(String certificateValue) {
             return switch (kind) {
-                case CN, URI, EMAIL -> value.equals(certified);
-                case DNS -> value.equalsIgnoreCase(certified);
+                case CN, URI, EMAIL -> value.equals(certificateValue);
+                case DNS -> value.equalsIgnoreCase(certificateValue);
                 // The same IPv6 address can be written in many ways.
                 case IP ->
                     Arrays.equals(
                             NetUtil.createByteArrayFromIpAddressString(value),
-                            NetUtil.createByteArrayFromIpAddressString(certified));
+                            NetUtil.createByteArrayFromIpAddressString(certificateValue));
             };
         }
 

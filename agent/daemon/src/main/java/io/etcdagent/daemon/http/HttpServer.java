@@ -36,26 +36,26 @@ public final class HttpServer implements AutoCloseable {
     private static final Logger log = LoggerFactory.getLogger(HttpServer.class);
 
     private static final int KIB = 1024;
-    private static final int LINE_BYTES = 8 * KIB;
-    private static final int HEADER_BYTES = 8 * KIB;
-    static final int BODY_BYTES = 64 * KIB;
+    private static final int MAX_REQUEST_LINE_BYTES = 8 * KIB;
+    private static final int MAX_HEADER_BYTES = 8 * KIB;
+    static final int MAX_BODY_BYTES = 64 * KIB;
 
     /** How many requests of one connection may wait for their answers. */
-    private static final int PIPELINED = 16;
+    private static final int MAX_PIPELINE_DEPTH = 16;
 
     /**
      * The maximum number of streamed answers to all clients at a time. Each may hold data that its client has not read
      * yet, and none is closed to make room for a new connection. So half of the connections from other machines stay
      * free for requests.
      */
-    private static final int STREAMS = 64;
+    private static final int MAX_STREAMS = 64;
 
-    private static final int IDLE_SECONDS = 10;
+    private static final int WORKER_KEEP_ALIVE_SECONDS = 10;
 
     private final Service service;
     private final Limits limits;
-    private final LineLimit lines;
-    private final EventExecutor loop;
+    private final LogRateLimiter rejectionLogLimiter;
+    private final EventExecutor eventLoop;
     private final ChannelGroup channels;
 
     /** For the event loop only. The idle ones are in the order in which they became idle, the longest idle first. */
@@ -64,48 +64,53 @@ public final class HttpServer implements AutoCloseable {
     /**
      * What answers the requests.
      *
-     * @param operators call the routes for callers who may do everything; a request that they have no room for is
+     * @param operatorPool call the routes for callers who may do everything; a request that they have no room for is
      *     answered with {@link ProblemType#BUSY}
-     * @param observers call the routes for all other callers, who never keep an operator waiting
-     * @param writers write streamed bodies, which takes as long as the client takes, and subscribe to events;
+     * @param observerPool call the routes for all other callers, who never keep an operator waiting
+     * @param streamPool write streamed bodies, which takes as long as the client takes, and subscribe to events;
      *     {@link Limits} say how many at a time
      */
-    record Service(Router router, Executor operators, Executor observers, Executor writers) {
+    record Service(Router router, Executor operatorPool, Executor observerPool, Executor streamPool) {
 
-        Executor workers(Caller caller) {
-            return caller.role() == Role.OPERATE ? operators : observers;
+        Executor workerPool(Caller caller) {
+            return caller.role() == Role.OPERATE ? operatorPool : observerPool;
         }
     }
 
     /**
      * How much clients may use.
      *
-     * @param connections open connections
-     * @param connectionsOfOne open connections of one client
-     * @param streamsOfOne streamed answers to one client at a time
-     * @param endless streamed bodies to all clients at a time that go on until the client leaves, without events.
+     * @param maxConnections open connections
+     * @param maxConnectionsPerClient open connections of one client
+     * @param maxStreamsPerClient streamed answers to one client at a time
+     * @param maxUnboundedBodies streamed bodies to all clients at a time that go on until the client leaves, without events.
      *     There can only be a few, and clients on other machines must leave some for those on this one
-     * @param bodies the same for bodies that come to an end
+     * @param maxBoundedBodies the same for bodies that come to an end
      */
     public record Limits(
-            int connections, int connectionsOfOne, int streamsOfOne, int endless, int bodies, Times times) {
+            int maxConnections,
+            int maxConnectionsPerClient,
+            int maxStreamsPerClient,
+            int maxUnboundedBodies,
+            int maxBoundedBodies,
+            Timeouts timeouts) {
 
         /** For clients on this machine, which all have the same limits: as much as a heap of some 32 MiB allows. */
-        public static Limits ofThisMachine() {
-            return new Limits(64, 64, 64, 64, 6, Times.USUAL);
+        public static Limits local() {
+            return new Limits(64, 64, 64, 64, 6, Timeouts.DEFAULT);
         }
 
         /**
          * For clients on other machines: per connection some 30 KiB for TLS, and 64 KiB at most for a request or an
          * answer.
          */
-        static Limits ofOtherMachines() {
-            return new Limits(128, 32, 8, 1, 2, Times.USUAL);
+        static Limits remote() {
+            return new Limits(128, 32, 8, 1, 2, Timeouts.DEFAULT);
         }
 
         /** The same with another number of connections. */
-        Limits ofConnections(int number) {
-            return new Limits(number, number, streamsOfOne, endless, bodies, times);
+        Limits withMaxConnections(int max) {
+            return new Limits(max, max, maxStreamsPerClient, maxUnboundedBodies, maxBoundedBodies, timeouts);
         }
     }
 
@@ -113,38 +118,38 @@ public final class HttpServer implements AutoCloseable {
      * Time limits for clients.
      *
      * @param idle from the last answer until the next request has arrived completely
-     * @param untaken how long a client may read nothing of its answer
+     * @param write how long a client may read nothing of its answer
      * @param heartbeat how often a stream without news sends an empty line, to notice that its client has left
-     * @param farewell how long answers may still take when the server closes
+     * @param shutdown how long answers may still take when the server closes
      */
-    public record Times(Duration idle, Duration untaken, Duration heartbeat, Duration farewell) {
+    public record Timeouts(Duration idle, Duration write, Duration heartbeat, Duration shutdown) {
 
-        static final Times USUAL = new Times(
+        static final Timeouts DEFAULT = new Timeouts(
                 Duration.ofSeconds(60), Duration.ofSeconds(60), Duration.ofSeconds(15), Duration.ofSeconds(2));
     }
 
-    /** @param loop the event loop of all connections */
-    HttpServer(Service service, Limits limits, EventExecutor loop) {
+    /** @param eventLoop the event loop of all connections */
+    HttpServer(Service service, Limits limits, EventExecutor eventLoop) {
         this.service = service;
         this.limits = limits;
-        this.lines = new LineLimit(log, 3, 8, System::nanoTime);
-        this.loop = loop;
-        this.channels = new DefaultChannelGroup(loop);
+        this.rejectionLogLimiter = new LogRateLimiter(log, 3, 8, System::nanoTime);
+        this.eventLoop = eventLoop;
+        this.channels = new DefaultChannelGroup(eventLoop);
     }
 
     /**
      * Creates threads that call the routes.
      *
-     * @param most the number of threads; idle ones end
-     * @param waiting how many more requests may wait for a thread
+     * @param maxThreads the number of threads; idle ones end
+     * @param queueSize how many more requests may wait for a thread
      */
-    public static ThreadPoolExecutor workers(int most, int waiting, String name) {
+    public static ThreadPoolExecutor newWorkerPool(int maxThreads, int queueSize, String name) {
         ThreadPoolExecutor workers = new ThreadPoolExecutor(
-                most,
-                most,
-                IDLE_SECONDS,
+                maxThreads,
+                maxThreads,
+                WORKER_KEEP_ALIVE_SECONDS,
                 TimeUnit.SECONDS,
-                new ArrayBlockingQueue<>(waiting),
+                new ArrayBlockingQueue<>(queueSize),
                 new DefaultThreadFactory(name, true));
         workers.allowCoreThreadTimeOut(true);
         return workers;
@@ -160,8 +165,8 @@ public final class HttpServer implements AutoCloseable {
      * @return whether the connection is served
      */
     boolean serve(Channel channel, Caller caller) {
-        if (!hasRoom(limits.connectionsOfOne(), other -> other.isOf(caller))
-                || !hasRoom(limits.connections(), other -> true)) {
+        if (!ensureCapacity(limits.maxConnectionsPerClient(), handler -> handler.belongsTo(caller))
+                || !ensureCapacity(limits.maxConnections(), handler -> true)) {
             logRejection(caller.client(), caller.name(), "all connections are in use");
             close(channel, "there are too many connections");
             return false;
@@ -169,18 +174,19 @@ public final class HttpServer implements AutoCloseable {
         RequestHandler connection = new RequestHandler(this, channel, caller);
         connections.add(connection);
         channels.add(channel);
-        channel.closeFuture().addListener(closed -> connections.remove(connection));
-        HttpDecoderConfig config =
-                new HttpDecoderConfig().setMaxInitialLineLength(LINE_BYTES).setMaxHeaderSize(HEADER_BYTES);
-        Times times = limits.times();
+        channel.closeFuture().addListener(future -> connections.remove(connection));
+        HttpDecoderConfig config = new HttpDecoderConfig()
+                .setMaxInitialLineLength(MAX_REQUEST_LINE_BYTES)
+                .setMaxHeaderSize(MAX_HEADER_BYTES);
+        Timeouts timeouts = limits.timeouts();
         channel.pipeline()
-                .addLast(new WriteTimeoutHandler(times.untaken().toNanos(), TimeUnit.NANOSECONDS))
-                .addLast(new HttpServerCodec(config, PIPELINED))
-                .addLast(new RequestHandler.BodyCollector())
+                .addLast(new WriteTimeoutHandler(timeouts.write().toNanos(), TimeUnit.NANOSECONDS))
+                .addLast(new HttpServerCodec(config, MAX_PIPELINE_DEPTH))
+                .addLast(new RequestHandler.BodyAggregator())
                 // Behind the collector, this sees only complete requests. So a client that sends its request byte by
                 // byte counts as idle.
                 .addLast(new IdleStateHandler(
-                        0, times.heartbeat().toNanos(), times.idle().toNanos(), TimeUnit.NANOSECONDS))
+                        0, timeouts.heartbeat().toNanos(), timeouts.idle().toNanos(), TimeUnit.NANOSECONDS))
                 // Passes on one request at a time. The others wait here, and nothing more is read.
                 .addLast(new FlowControlHandler())
                 .addLast(connection);
@@ -188,9 +194,9 @@ public final class HttpServer implements AutoCloseable {
     }
 
     /** Logs that somebody is not served, a few times for each client. */
-    void logRejection(String client, String name, String why) {
-        if (lines.admits(client)) {
-            log.warn("{} is rejected: {}", name, why);
+    void logRejection(String client, String name, String reason) {
+        if (rejectionLogLimiter.tryAcquire(client)) {
+            log.warn("{} is rejected: {}", name, reason);
         }
     }
 
@@ -198,23 +204,23 @@ public final class HttpServer implements AutoCloseable {
      * Whether there is room for another connection. If not, makes room by closing the one that has been idle the
      * longest, if any is idle.
      */
-    private boolean hasRoom(int most, Predicate<RequestHandler> counted) {
-        if (connections.stream().filter(counted).count() < most) {
+    private boolean ensureCapacity(int max, Predicate<RequestHandler> filter) {
+        if (connections.stream().filter(filter).count() < max) {
             return true;
         }
-        Optional<RequestHandler> longest = connections.stream()
-                .filter(counted)
+        Optional<RequestHandler> longestIdle = connections.stream()
+                .filter(filter)
                 .filter(RequestHandler::isIdle)
                 .findFirst();
-        longest.ifPresent(connection -> {
+        longestIdle.ifPresent(connection -> {
             connections.remove(connection);
             connection.close("it was idle the longest, and another connection needs its place");
         });
-        return longest.isPresent();
+        return longestIdle.isPresent();
     }
 
     /** Notes that the connection is idle from now on. */
-    void becameIdle(RequestHandler connection) {
+    void markIdle(RequestHandler connection) {
         if (connections.remove(connection)) {
             connections.add(connection);
         }
@@ -225,39 +231,45 @@ public final class HttpServer implements AutoCloseable {
      *
      * @throws ApiException if too many are being sent
      */
-    void refuseStreamBeyondLimits(Caller caller, Response stream) throws ApiException {
-        if (isEndless(stream)) {
-            refuseBeyond(limits.endless(), "endless answers", other -> other.streams(HttpServer::isEndless));
+    void checkStreamLimits(Caller caller, Response stream) throws ApiException {
+        if (isUnbounded(stream)) {
+            checkLimit(
+                    limits.maxUnboundedBodies(),
+                    "endless answers",
+                    handler -> handler.isStreaming(HttpServer::isUnbounded));
         }
-        refuseBeyond(
-                limits.streamsOfOne(),
+        checkLimit(
+                limits.maxStreamsPerClient(),
                 "streams to " + caller.client(),
-                other -> other.isOf(caller) && other.streams(any -> true));
-        refuseBeyond(STREAMS, "streams", other -> other.streams(any -> true));
-        if (isFinite(stream)) {
-            refuseBeyond(limits.bodies(), "answers of this kind", other -> other.streams(HttpServer::isFinite));
+                handler -> handler.belongsTo(caller) && handler.isStreaming(response -> true));
+        checkLimit(MAX_STREAMS, "streams", handler -> handler.isStreaming(response -> true));
+        if (isBounded(stream)) {
+            checkLimit(
+                    limits.maxBoundedBodies(),
+                    "answers of this kind",
+                    handler -> handler.isStreaming(HttpServer::isBounded));
         }
     }
 
-    private static boolean isEndless(Response stream) {
-        return stream instanceof Response.Body body && body.endless();
+    private static boolean isUnbounded(Response stream) {
+        return stream instanceof Response.Body body && body.unbounded();
     }
 
-    private static boolean isFinite(Response stream) {
-        return stream instanceof Response.Body body && !body.endless();
+    private static boolean isBounded(Response stream) {
+        return stream instanceof Response.Body body && !body.unbounded();
     }
 
-    private void refuseBeyond(int most, String what, Predicate<RequestHandler> counted) throws ApiException {
-        if (connections.stream().filter(counted).count() >= most) {
-            throw ProblemType.BUSY.refusal(most + " " + what
+    private void checkLimit(int max, String description, Predicate<RequestHandler> filter) throws ApiException {
+        if (connections.stream().filter(filter).count() >= max) {
+            throw ProblemType.BUSY.toException(max + " " + description
                     + " are running, which is the limit. Nothing was sent; try again when one has ended. A"
                     + " lost connection is noticed within a minute.");
         }
     }
 
     @SuppressWarnings("FutureReturnValueIgnored") // It fails if the event loop has ended and closed the channel.
-    static void close(Channel channel, String why) {
-        log.debug("a connection is closed: {}", why);
+    static void close(Channel channel, String reason) {
+        log.debug("a connection is closed: {}", reason);
         channel.close();
     }
 
@@ -267,9 +279,9 @@ public final class HttpServer implements AutoCloseable {
     @Override
     public void close() {
         // A copy, because those that are closed at once are removed.
-        loop.execute(() -> List.copyOf(connections).forEach(RequestHandler::serverCloses));
+        eventLoop.execute(() -> List.copyOf(connections).forEach(RequestHandler::onServerShutdown));
         if (!channels.newCloseFuture()
-                .awaitUninterruptibly(limits.times().farewell().toNanos(), TimeUnit.NANOSECONDS)) {
+                .awaitUninterruptibly(limits.timeouts().shutdown().toNanos(), TimeUnit.NANOSECONDS)) {
             channels.close().awaitUninterruptibly();
         }
     }

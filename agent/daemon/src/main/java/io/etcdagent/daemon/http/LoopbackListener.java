@@ -27,7 +27,7 @@ public final class LoopbackListener implements AutoCloseable {
     private static final Logger log = LoggerFactory.getLogger(LoopbackListener.class);
 
     /** Enough for several scrapers at once, and too few to take all workers from others. */
-    private static final int CONNECTIONS = 8;
+    private static final int MAX_CONNECTIONS = 8;
 
     private final Channel listener;
     private final HttpServer server;
@@ -42,21 +42,21 @@ public final class LoopbackListener implements AutoCloseable {
      *
      * @param address a loopback address
      * @param metrics the only route
-     * @param loops an epoll event loop group, which stays the caller's
+     * @param eventLoops an epoll event loop group, which stays the caller's
      * @param workers produce the pages; they stay the caller's
      * @return empty if the port cannot be opened. That is only logged, because nothing else depends on it
      */
     public static Optional<LoopbackListener> open(
-            InetSocketAddress address, Router.Route metrics, EventLoopGroup loops, Executor workers) {
+            InetSocketAddress address, Router.Route metrics, EventLoopGroup eventLoops, Executor workers) {
         // There is only this route, and everybody may use it, so nobody needs another role.
-        Router router = new Router(List.of(onlyForThisMachine(metrics)), "", new AuditLog(System::nanoTime));
+        Router router = new Router(List.of(requireLocalHostHeader(metrics)), "", new AuditLog(System::nanoTime));
         HttpServer server = new HttpServer(
                 new HttpServer.Service(router, workers, workers, workers),
-                HttpServer.Limits.ofThisMachine().ofConnections(CONNECTIONS),
-                loops.next());
+                HttpServer.Limits.local().withMaxConnections(MAX_CONNECTIONS),
+                eventLoops.next());
         Caller scraper = new Caller("a client of the metrics port", Role.OBSERVE);
-        ChannelFuture binding = new ServerBootstrap()
-                .group(loops)
+        ChannelFuture bindFuture = new ServerBootstrap()
+                .group(eventLoops)
                 .channelFactory(EpollServerSocketChannel::new)
                 .childHandler(new ChannelInitializer<Channel>() {
                     @Override
@@ -66,38 +66,41 @@ public final class LoopbackListener implements AutoCloseable {
                 })
                 .bind(address)
                 .awaitUninterruptibly();
-        if (!binding.isSuccess()) {
+        if (!bindFuture.isSuccess()) {
             log.warn(
                     "The port for metrics {} cannot be opened: {}. Everything else works, and /metrics is on the other"
                             + " listeners. See who has it: ss -ltnp 'sport = :{}'; then: systemctl restart etcd-agent",
                     NetUtil.toSocketAddressString(address),
-                    binding.cause().getMessage(),
+                    bindFuture.cause().getMessage(),
                     address.getPort());
             return Optional.empty();
         }
-        LoopbackListener opened = new LoopbackListener(binding.channel(), server);
-        log.info("metrics are at http://{}{}", NetUtil.toSocketAddressString(opened.address()), metrics.path());
-        return Optional.of(opened);
+        LoopbackListener loopbackListener = new LoopbackListener(bindFuture.channel(), server);
+        log.info(
+                "metrics are at http://{}{}",
+                NetUtil.toSocketAddressString(loopbackListener.address()),
+                metrics.path());
+        return Optional.of(loopbackListener);
     }
 
     /**
      * Serves a route only if the Host header names this machine. The browser of a page from another host sends the name
      * of that host, even if DNS resolves it to this machine. So such a page can read nothing here.
      */
-    private static Router.Route onlyForThisMachine(Router.Route route) {
+    private static Router.Route requireLocalHostHeader(Router.Route route) {
         return new Router.Route(route.method(), route.path(), route.role(), route.mediaType(), request -> {
-            if (!request.header("Host").map(LoopbackListener::isThisMachine).orElse(true)) {
-                throw ProblemType.MISDIRECTED.refusal(
+            if (!request.header("Host").map(LoopbackListener::isLocalHost).orElse(true)) {
+                throw ProblemType.MISDIRECTED.toException(
                         "The Host header must name localhost or a loopback address: use localhost in the URL.");
             }
-            return route.endpoint().answer(request);
+            return route.endpoint().handle(request);
         });
     }
 
     /** Accepts any port, because the client may use a tunnel. */
-    private static boolean isThisMachine(String named) {
+    private static boolean isLocalHost(String hostHeader) {
         try {
-            String host = String.valueOf(new URI("http://" + named).getHost());
+            String host = String.valueOf(new URI("http://" + hostHeader).getHost());
             byte[] address = NetUtil.createByteArrayFromIpAddressString(host);
             return host.equalsIgnoreCase("localhost")
                     || (address != null && InetAddress.getByAddress(address).isLoopbackAddress());

@@ -46,21 +46,21 @@ public enum ProblemType implements WireEnum {
         return status;
     }
 
-    public Problem because(String detail) {
+    public Problem toProblem(String detail) {
         return new Problem(uri(), title, status, detail, null);
     }
 
-    public Problem because(String detail, List<GateView> gates) {
+    public Problem toProblem(String detail, List<GateView> gates) {
         return new Problem(uri(), title, status, detail, List.copyOf(gates));
     }
 
     /** A problem of this type, with the operation or rollout that is in the way, if one is. */
-    public Problem because(String detail, Optional<ConflictView> inTheWay) {
-        return new Problem(uri(), title, status, detail, null, inTheWay.orElse(null));
+    public Problem toProblem(String detail, Optional<ConflictView> conflict) {
+        return new Problem(uri(), title, status, detail, null, conflict.orElse(null));
     }
 
     /** A problem of this type, as an exception to throw. */
-    public ApiException refusal(String detail) {
-        return new ApiException(because(detail));
+    public ApiException toException(String detail) {
+        return new ApiException(toProblem(detail));
     }
 }

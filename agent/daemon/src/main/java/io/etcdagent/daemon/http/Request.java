@@ -14,7 +14,7 @@ import java.util.stream.Stream;
  * A request, and who sent it. Path and query may contain any bytes, because a key in etcd may. So they are kept as
  * strings in which each character is one byte, and decoded as text only where text is needed.
  *
- * <p>A parameter that the route has not read is one that it does not know. {@link #refuseUnknownParameters} then
+ * <p>A parameter that the route has not read is one that it does not know. {@link #rejectUnknownParameters} then
  * refuses the request: the client must not believe that the parameter had an effect.
  */
 public final class Request {
@@ -32,7 +32,7 @@ public final class Request {
     private final Map<String, String> parameters = new LinkedHashMap<>();
 
     /** The parameters that the route has read. */
-    private final Set<String> known = new LinkedHashSet<>();
+    private final Set<String> consumedParameters = new LinkedHashSet<>();
 
     /**
      * A request as it was received.
@@ -53,16 +53,16 @@ public final class Request {
     }
 
     /** Sets the variables of the route's path, and parses the query. */
-    void prepareFor(Map<String, String> pathVariables) throws ApiException {
+    void bind(Map<String, String> pathVariables) throws ApiException {
         variables = pathVariables;
         for (String pair : hasQuery() ? query.split("&", -1) : new String[0]) {
-            int equals = pair.indexOf('=');
-            if (equals < 1) {
-                throw bad("The query must consist of NAME=VALUE pairs, joined by &, not " + quoted(pair));
+            int separator = pair.indexOf('=');
+            if (separator < 1) {
+                throw badRequest("The query must consist of NAME=VALUE pairs, joined by &, not " + quote(pair));
             }
-            String name = pair.substring(0, equals);
-            if (parameters.put(name, pair.substring(equals + 1)) != null) {
-                throw bad("The parameter " + quoted(name) + " is given twice");
+            String name = pair.substring(0, separator);
+            if (parameters.put(name, pair.substring(separator + 1)) != null) {
+                throw badRequest("The parameter " + quote(name) + " is given twice");
             }
         }
     }
@@ -97,100 +97,103 @@ public final class Request {
      * The segments of the path, each of which may contain any bytes. The path is split before it is decoded, so that an
      * encoded slash stays inside its segment. Dot segments have no special meaning here, and no route contains them.
      */
-    List<String> path() throws ApiException {
+    List<String> pathSegments() throws ApiException {
         if (!path.startsWith("/")) {
-            throw bad("The request target cannot be read: it is not a path");
+            throw badRequest("The request target cannot be read: it is not a path");
         }
         try {
             return Stream.of(path.substring(1).split("/", -1))
-                    .map(Request::decoded)
+                    .map(Request::percentDecode)
                     .toList();
         } catch (IllegalArgumentException e) {
-            throw bad("The request target cannot be read: it is badly percent-encoded");
+            throw badRequest("The request target cannot be read: it is badly percent-encoded");
         }
     }
 
     /** The value of a variable of the route's path. */
-    public String variable(String name) {
-        return new String(variableBytes(name), StandardCharsets.UTF_8);
+    public String pathVariable(String name) {
+        return new String(pathVariableBytes(name), StandardCharsets.UTF_8);
     }
 
     /** The same as bytes, for a value that need not be text. */
-    public byte[] variableBytes(String name) {
+    public byte[] pathVariableBytes(String name) {
         String value = variables.get(name);
         if (value == null) {
             throw new IllegalStateException("the route's path has no variable " + name);
         }
-        return bytesOf(value);
+        return toBytes(value);
     }
 
     /** The bytes of a parameter; none if it is absent. */
-    public byte[] bytes(String name) throws ApiException {
+    public byte[] bytesParameter(String name) throws ApiException {
         try {
-            return bytesOf(decoded(value(name, "")));
+            return toBytes(percentDecode(rawParameter(name, "")));
         } catch (IllegalArgumentException e) {
-            throw bad("The parameter " + name + " is badly percent-encoded");
+            throw badRequest("The parameter " + name + " is badly percent-encoded");
         }
     }
 
     /** The text of a parameter; empty if it is absent. */
-    public String text(String name) throws ApiException {
-        return new String(bytes(name), StandardCharsets.UTF_8);
+    public String stringParameter(String name) throws ApiException {
+        return new String(bytesParameter(name), StandardCharsets.UTF_8);
     }
 
     /** A number from 0 to {@code most}; {@code otherwise} if the parameter is absent. */
-    public long number(String name, long otherwise, long most) throws ApiException {
-        String value = value(name, Long.toString(otherwise));
+    public long longParameter(String name, long defaultValue, long max) throws ApiException {
+        String value = rawParameter(name, Long.toString(defaultValue));
         try {
-            long number = Long.parseLong(value);
-            if (number >= 0 && number <= most) {
-                return number;
+            long parsed = Long.parseLong(value);
+            if (parsed >= 0 && parsed <= max) {
+                return parsed;
             }
         } catch (NumberFormatException e) {
             // Refused like a number that is out of range.
         }
-        throw bad("The parameter " + name + " must be a whole number from 0 to " + most + ", not " + quoted(value));
+        throw badRequest(
+                "The parameter " + name + " must be a whole number from 0 to " + max + ", not " + quote(value));
     }
 
     /**
      * Whether a parameter has the value {@code yes}. Its only other value is {@code no}, which it also has if it is
      * absent.
      */
-    public boolean choice(String name, String no, String yes) throws ApiException {
-        String value = value(name, no);
-        if (!value.equals(no) && !value.equals(yes)) {
-            throw bad("The parameter " + name + " must be " + no + " or " + yes + ", not " + quoted(value));
+    public boolean booleanParameter(String name, String falseValue, String trueValue) throws ApiException {
+        String value = rawParameter(name, falseValue);
+        if (!value.equals(falseValue) && !value.equals(trueValue)) {
+            throw badRequest(
+                    "The parameter " + name + " must be " + falseValue + " or " + trueValue + ", not " + quote(value));
         }
-        return value.equals(yes);
+        return value.equals(trueValue);
     }
 
-    public boolean flag(String name) throws ApiException {
-        return choice(name, "false", "true");
+    public boolean booleanParameter(String name) throws ApiException {
+        return booleanParameter(name, "false", "true");
     }
 
     /** Call this when the route has read all parameters that it knows. */
-    void refuseUnknownParameters() throws ApiException {
+    void rejectUnknownParameters() throws ApiException {
         for (String name : parameters.keySet()) {
-            if (known.isEmpty()) {
-                throw bad("This path takes no parameters, and so not " + quoted(name));
+            if (consumedParameters.isEmpty()) {
+                throw badRequest("This path takes no parameters, and so not " + quote(name));
             }
-            if (!known.contains(name)) {
-                throw bad("This path takes no parameter " + quoted(name) + ", only " + String.join(", ", known));
+            if (!consumedParameters.contains(name)) {
+                throw badRequest("This path takes no parameter " + quote(name) + ", only "
+                        + String.join(", ", consumedParameters));
             }
         }
     }
 
-    private String value(String name, String otherwise) {
-        known.add(name);
-        return parameters.getOrDefault(name, otherwise);
+    private String rawParameter(String name, String defaultValue) {
+        consumedParameters.add(name);
+        return parameters.getOrDefault(name, defaultValue);
     }
 
-    private static String quoted(String foreign) {
-        return '"' + foreign + '"';
+    private static String quote(String text) {
+        return '"' + text + '"';
     }
 
-    private static ApiException bad(String why) {
-        return ProblemType.BAD_REQUEST.refusal(why + '.');
+    private static ApiException badRequest(String message) {
+        return ProblemType.BAD_REQUEST.toException(message + '.');
     }
 
     /**
@@ -199,11 +202,11 @@ public final class Request {
      *
      * @throws IllegalArgumentException if a percent sign is not followed by two hexadecimal digits
      */
-    private static String decoded(String encoded) {
+    private static String percentDecode(String encoded) {
         return URLDecoder.decode(encoded.replace("+", "%2B"), StandardCharsets.ISO_8859_1);
     }
 
-    private static byte[] bytesOf(String decoded) {
-        return decoded.getBytes(StandardCharsets.ISO_8859_1);
+    private static byte[] toBytes(String text) {
+        return text.getBytes(StandardCharsets.ISO_8859_1);
     }
 }

@@ -56,14 +56,14 @@ final class RequestHandler extends ChannelInboundHandlerAdapter {
     private final Channel channel;
     private final Caller caller;
 
-    private boolean answering;
+    private boolean requestInFlight;
     private @Nullable ResponseStream stream;
 
     /** Whether the client understands chunks, which show the end of an answer of unknown length. HTTP/1.0 does not. */
-    private boolean takesChunks = true;
+    private boolean supportsChunked = true;
 
     /** Whether the connection ends with the present answer. */
-    private boolean last;
+    private boolean closeAfterResponse;
 
     RequestHandler(HttpServer server, Channel channel, Caller caller) {
         this.server = server;
@@ -77,10 +77,10 @@ final class RequestHandler extends ChannelInboundHandlerAdapter {
      * one passes on a {@link Problem}, which then becomes the answer. The rest of the body is discarded, so that a
      * client that is still sending can read the reason.
      */
-    static final class BodyCollector extends HttpObjectAggregator {
+    static final class BodyAggregator extends HttpObjectAggregator {
 
-        BodyCollector() {
-            super(HttpServer.BODY_BYTES);
+        BodyAggregator() {
+            super(HttpServer.MAX_BODY_BYTES);
             setMaxCumulationBufferComponents(16);
         }
 
@@ -89,26 +89,27 @@ final class RequestHandler extends ChannelInboundHandlerAdapter {
          * thousands of them could use up the heap.
          */
         @Override
-        protected void decode(ChannelHandlerContext ctx, HttpObject message, List<Object> complete) throws Exception {
+        protected void decode(ChannelHandlerContext ctx, HttpObject message, List<Object> out) throws Exception {
             if (message instanceof HttpContent part) {
                 HttpContent copy = part.replace(Unpooled.copiedBuffer(part.content()));
                 copy.setDecoderResult(part.decoderResult());
                 try {
-                    super.decode(ctx, copy, complete);
+                    super.decode(ctx, copy, out);
                 } finally {
                     copy.release();
                 }
             } else {
-                super.decode(ctx, message, complete);
+                super.decode(ctx, message, out);
             }
         }
 
         /** Answers "100 Continue" only if the body is not too large. */
         @Override
-        protected @Nullable Object newContinueResponse(HttpMessage start, int mostBytes, ChannelPipeline pipeline) {
-            return HttpUtil.getContentLength(start, 0L) > mostBytes
+        protected @Nullable Object newContinueResponse(
+                HttpMessage start, int maxContentLength, ChannelPipeline pipeline) {
+            return HttpUtil.getContentLength(start, 0L) > maxContentLength
                     ? null
-                    : super.newContinueResponse(start, mostBytes, pipeline);
+                    : super.newContinueResponse(start, maxContentLength, pipeline);
         }
 
         @Override
@@ -117,80 +118,86 @@ final class RequestHandler extends ChannelInboundHandlerAdapter {
                 // The client was not asked to send the body, so what comes next is another request.
                 ctx.pipeline().fireUserEventTriggered(HttpExpectationFailedEvent.INSTANCE);
             }
-            ctx.fireChannelRead(ProblemType.BODY_TOO_LARGE.because("The limit is " + maxContentLength() + " bytes."));
+            ctx.fireChannelRead(ProblemType.BODY_TOO_LARGE.toProblem("The limit is " + maxContentLength() + " bytes."));
         }
     }
 
-    boolean isOf(Caller client) {
+    boolean belongsTo(Caller client) {
         return caller.client().equals(client.client());
     }
 
     /** Whether no request is being answered. */
     boolean isIdle() {
-        return !answering;
+        return !requestInFlight;
     }
 
     /** Whether a streamed answer of that kind is being sent. */
-    boolean streams(Predicate<Response> kind) {
-        return stream != null && kind.test(stream.response());
+    boolean isStreaming(Predicate<Response> filter) {
+        return stream != null && filter.test(stream.response());
     }
 
-    void close(String why) {
-        HttpServer.close(channel, caller.name() + ": " + why);
+    void close(String reason) {
+        HttpServer.close(channel, caller.name() + ": " + reason);
     }
 
     /** Receives a complete request, or the problem that answers a request that is too large. */
     @Override
     public void channelRead(ChannelHandlerContext ctx, Object message) {
-        answering = true;
+        requestInFlight = true;
         channel.config().setAutoRead(false);
         if (message instanceof Problem tooLarge) {
-            send(router.unreadable(caller, tooLarge));
+            send(router.malformed(caller, tooLarge));
             return;
         }
-        FullHttpRequest http = (FullHttpRequest) message;
+        FullHttpRequest httpRequest = (FullHttpRequest) message;
         try {
-            Optional<String> fault = fault(http);
-            takesChunks = !http.protocolVersion().equals(HttpVersion.HTTP_1_0);
-            last = fault.isPresent() || !takesChunks || !HttpUtil.isKeepAlive(http);
-            if (fault.isPresent()) {
-                send(router.unreadable(caller, ProblemType.BAD_REQUEST.because(fault.get())));
+            Optional<String> error = validate(httpRequest);
+            supportsChunked = !httpRequest.protocolVersion().equals(HttpVersion.HTTP_1_0);
+            closeAfterResponse = error.isPresent() || !supportsChunked || !HttpUtil.isKeepAlive(httpRequest);
+            if (error.isPresent()) {
+                send(router.malformed(caller, ProblemType.BAD_REQUEST.toProblem(error.get())));
             } else {
-                ask(request(http));
+                dispatch(toRequest(httpRequest));
             }
         } finally {
-            http.release();
+            httpRequest.release();
         }
     }
 
     /** Why this is no request that can be answered; empty if it is one. */
-    private static Optional<String> fault(FullHttpRequest http) {
-        Throwable cause = http.decoderResult().cause();
+    private static Optional<String> validate(FullHttpRequest httpRequest) {
+        Throwable cause = httpRequest.decoderResult().cause();
         if (cause != null) {
             return Optional.of("This cannot be read as an HTTP/1.1 request: " + cause.getMessage());
         }
-        boolean oneHost = http.headers().getAll(HttpHeaderNames.HOST).size() == 1;
-        return oneHost || http.protocolVersion().equals(HttpVersion.HTTP_1_0)
+        boolean hasSingleHost =
+                httpRequest.headers().getAll(HttpHeaderNames.HOST).size() == 1;
+        return hasSingleHost || httpRequest.protocolVersion().equals(HttpVersion.HTTP_1_0)
                 ? Optional.empty()
                 : Optional.of("An HTTP/1.1 request must have one Host header (RFC 9112, section 3.2).");
     }
 
-    private Request request(FullHttpRequest http) {
+    private Request toRequest(FullHttpRequest httpRequest) {
         Map<String, String> headers = new TreeMap<>(String.CASE_INSENSITIVE_ORDER);
-        http.headers()
+        httpRequest
+                .headers()
                 .forEach(header ->
-                        headers.merge(header.getKey(), header.getValue(), (earlier, next) -> earlier + ", " + next));
+                        headers.merge(header.getKey(), header.getValue(), (first, second) -> first + ", " + second));
         return new Request(
-                http.method().name(), http.uri(), headers, http.content().toString(StandardCharsets.UTF_8), caller);
+                httpRequest.method().name(),
+                httpRequest.uri(),
+                headers,
+                httpRequest.content().toString(StandardCharsets.UTF_8),
+                caller);
     }
 
-    private void ask(Request request) {
+    private void dispatch(Request request) {
         try {
-            server.service().workers(caller).execute(() -> {
+            server.service().workerPool(caller).execute(() -> {
                 // Otherwise a client could fill the queue by asking and leaving, again and again.
-                if (channel.isActive() || !Router.Method.GET.answers(request.method())) {
-                    Response response = router.answer(request);
-                    handOn(() -> send(request, response));
+                if (channel.isActive() || !Router.Method.GET.matches(request.method())) {
+                    Response response = router.handle(request);
+                    runOnEventLoop(() -> send(request, response));
                 }
             });
         } catch (RejectedExecutionException e) {
@@ -202,7 +209,7 @@ final class RequestHandler extends ChannelInboundHandlerAdapter {
      * Runs a task on the event loop, after all earlier ones. If the event loop has ended, the connection is closed
      * already, and the task is dropped: an uncaught exception would end the agent while it is still cleaning up.
      */
-    void handOn(Runnable task) {
+    void runOnEventLoop(Runnable task) {
         try {
             channel.eventLoop().execute(task);
         } catch (RejectedExecutionException e) {
@@ -215,19 +222,19 @@ final class RequestHandler extends ChannelInboundHandlerAdapter {
             send(document);
         } else if (request.method().equals("HEAD")) {
             // Only the head is sent, so no body is made.
-            begin(response.mediaType(), ResponseStream.UNKNOWN);
-            end();
+            sendHeaders(response.mediaType(), ResponseStream.UNKNOWN_LENGTH);
+            endResponse();
         } else if (channel.isActive()) {
-            open(request, response);
+            startStream(request, response);
         }
     }
 
-    private void open(Request request, Response response) {
+    private void startStream(Request request, Response response) {
         try {
-            server.refuseStreamBeyondLimits(caller, response);
-            ResponseStream opened = new ResponseStream(this, channel, router, request, response);
-            stream = opened;
-            server.service().writers().execute(opened);
+            server.checkStreamLimits(caller, response);
+            ResponseStream responseStream = new ResponseStream(this, channel, router, request, response);
+            stream = responseStream;
+            server.service().streamPool().execute(responseStream);
         } catch (ApiException e) {
             send(router.document(e.problem()));
         } catch (RejectedExecutionException e) {
@@ -243,8 +250,8 @@ final class RequestHandler extends ChannelInboundHandlerAdapter {
                 new DefaultFullHttpResponse(HttpVersion.HTTP_1_1, HttpResponseStatus.valueOf(document.status()), body);
         document.headers().forEach(response.headers()::set);
         HttpUtil.setContentLength(response, body.readableBytes());
-        complete(response, document.mediaType());
-        channel.writeAndFlush(response).addListener(this::answered);
+        setCommonHeaders(response, document.mediaType());
+        channel.writeAndFlush(response).addListener(this::onResponseWritten);
     }
 
     /**
@@ -253,39 +260,39 @@ final class RequestHandler extends ChannelInboundHandlerAdapter {
      * @param length of the body; negative if it is not known. Then the body comes in chunks, or up to the end of the
      *     connection
      */
-    void begin(String mediaType, long length) {
-        HttpResponse head = new DefaultHttpResponse(HttpVersion.HTTP_1_1, HttpResponseStatus.OK);
+    void sendHeaders(String mediaType, long length) {
+        HttpResponse response = new DefaultHttpResponse(HttpVersion.HTTP_1_1, HttpResponseStatus.OK);
         if (length < 0) {
-            HttpUtil.setTransferEncodingChunked(head, takesChunks);
+            HttpUtil.setTransferEncodingChunked(response, supportsChunked);
         } else {
-            HttpUtil.setContentLength(head, length);
+            HttpUtil.setContentLength(response, length);
         }
-        complete(head, mediaType);
-        channel.write(head).addListener(ChannelFutureListener.CLOSE_ON_FAILURE);
+        setCommonHeaders(response, mediaType);
+        channel.write(response).addListener(ChannelFutureListener.CLOSE_ON_FAILURE);
     }
 
     /** Ends a body. */
-    void end() {
-        channel.writeAndFlush(LastHttpContent.EMPTY_LAST_CONTENT).addListener(this::answered);
+    void endResponse() {
+        channel.writeAndFlush(LastHttpContent.EMPTY_LAST_CONTENT).addListener(this::onResponseWritten);
     }
 
     /** Sets the headers of every answer. An answer is true only for a moment, so it must not be cached. */
-    private void complete(HttpResponse response, String mediaType) {
+    private void setCommonHeaders(HttpResponse response, String mediaType) {
         response.headers().set(HttpHeaderNames.CONTENT_TYPE, mediaType);
         response.headers().set(HttpHeaderNames.CACHE_CONTROL, HttpHeaderValues.NO_STORE);
-        if (last) {
+        if (closeAfterResponse) {
             response.headers().set(HttpHeaderNames.CONNECTION, HttpHeaderValues.CLOSE);
         }
     }
 
-    private void answered(Future<?> written) {
+    private void onResponseWritten(Future<?> writeFuture) {
         stream = null;
-        if (last || !written.isSuccess()) {
+        if (closeAfterResponse || !writeFuture.isSuccess()) {
             close("the last answer was given");
             return;
         }
-        answering = false;
-        server.becameIdle(this);
+        requestInFlight = false;
+        server.markIdle(this);
         channel.config().setAutoRead(true);
     }
 
@@ -293,8 +300,8 @@ final class RequestHandler extends ChannelInboundHandlerAdapter {
     public void userEventTriggered(ChannelHandlerContext ctx, Object event) {
         if (event instanceof IdleStateEvent idle) {
             if (idle.state() == IdleState.WRITER_IDLE && stream != null) {
-                stream.heartbeat();
-            } else if (idle.state() == IdleState.ALL_IDLE && !answering) {
+                stream.sendHeartbeat();
+            } else if (idle.state() == IdleState.ALL_IDLE && !requestInFlight) {
                 close("it is idle");
             }
         } else {
@@ -303,11 +310,11 @@ final class RequestHandler extends ChannelInboundHandlerAdapter {
     }
 
     /** Closes the connection as soon as a running request is answered. */
-    void serverCloses() {
-        last = true;
+    void onServerShutdown() {
+        closeAfterResponse = true;
         if (stream != null) {
-            stream.serverCloses();
-        } else if (!answering) {
+            stream.onServerShutdown();
+        } else if (!requestInFlight) {
             close("the agent is shutting down");
         }
     }
@@ -315,7 +322,7 @@ final class RequestHandler extends ChannelInboundHandlerAdapter {
     @Override
     public void channelInactive(ChannelHandlerContext ctx) {
         if (stream != null) {
-            stream.leave();
+            stream.markClosed();
         }
         ctx.fireChannelInactive();
     }

@@ -17,13 +17,13 @@ public sealed interface Response {
             this(status, mediaType, body, Map.of());
         }
 
-        public Document with(String header, String value) {
+        public Document withHeader(String header, String value) {
             return new Document(status, mediaType, body, Map.of(header, value));
         }
     }
 
     /** Events, each a line of JSON. Their source does not wait, so a client that reads too slowly is disconnected. */
-    record Events<T extends Record>(Source<T> source) implements Response {
+    record Events<T extends Record>(EventSource<T> source) implements Response {
 
         @Override
         public String mediaType() {
@@ -35,18 +35,18 @@ public sealed interface Response {
      * A body that a thread of its own writes, as fast as the client reads. If the writer throws after the beginning,
      * the body ends there, unfinished; if it consists of lines of JSON, the last one says why.
      *
-     * @param endless whether it goes on until the client leaves
+     * @param unbounded whether it goes on until the client leaves
      */
-    record Body(String mediaType, boolean endless, Writer writer) implements Response {}
+    record Body(String mediaType, boolean unbounded, BodyWriter writer) implements Response {}
 
     @FunctionalInterface
-    interface Writer {
+    interface BodyWriter {
         void write(Output output) throws ApiException, OutputGone;
     }
 
     /** Where events come from. */
     @FunctionalInterface
-    interface Source<T> {
+    interface EventSource<T> {
 
         /**
          * Gives the subscriber all events so far, and then each new one.
@@ -59,9 +59,9 @@ public sealed interface Response {
     /** Receives events, from one thread at a time. Its methods return soon and never throw. */
     interface Subscriber<T> {
 
-        void next(T event);
+        void onNext(T event);
 
         /** There are no more events. */
-        void end();
+        void onComplete();
     }
 }

@@ -32,40 +32,40 @@ final class ResponseStream implements Runnable, Output, Response.Subscriber<Reco
     private static final Logger log = LoggerFactory.getLogger(ResponseStream.class);
 
     /** The length of a body that is not known before its end. */
-    static final long UNKNOWN = -1;
+    static final long UNKNOWN_LENGTH = -1;
 
-    private static final String GONE = "the client has left, or has read nothing for too long";
-    private static final byte LINE_END = '\n';
+    private static final String CLIENT_DISCONNECTED = "the client has left, or has read nothing for too long";
+    private static final byte NEWLINE = '\n';
 
     /** How many bytes of events may wait for a client that does not read. */
-    private static final int MOST_UNREAD_BYTES = 64 * 1024;
+    private static final int MAX_PENDING_BYTES = 64 * 1024;
 
     private final RequestHandler connection;
     private final Channel channel;
     private final Router router;
     private final Request request;
     private final Response response;
-    private final boolean lines;
+    private final boolean jsonLines;
 
     /** The permit to write one part, which is returned when the client has read the part, or has left. */
-    private final Semaphore room = new Semaphore(1);
+    private final Semaphore writePermit = new Semaphore(1);
 
     // Used by the writing thread. The event loop reads the length with the first part.
-    private long length = UNKNOWN;
-    private long written;
+    private long length = UNKNOWN_LENGTH;
+    private long bytesWritten;
 
     /** Whether the answer has ended: all was sent, or the client is gone. */
-    private volatile boolean over;
+    private volatile boolean closed;
 
     private volatile Runnable whenGone = () -> {};
 
     // Used by the event loop only.
-    private boolean begun;
+    private boolean headersSent;
     private boolean atLineStart = true;
-    private long unread;
+    private long pendingBytes;
 
     /** There is no limit at first, because all earlier events are sent at once, however fast the client reads. */
-    private long mostUnread = Long.MAX_VALUE;
+    private long pendingBytesLimit = Long.MAX_VALUE;
 
     /** Sends nothing before it is run. */
     ResponseStream(RequestHandler connection, Channel channel, Router router, Request request, Response response) {
@@ -74,7 +74,7 @@ final class ResponseStream implements Runnable, Output, Response.Subscriber<Reco
         this.router = router;
         this.request = request;
         this.response = response;
-        this.lines = response.mediaType().equals(Routes.JSON_LINES);
+        this.jsonLines = response.mediaType().equals(Routes.JSON_LINES);
     }
 
     Response response() {
@@ -86,30 +86,30 @@ final class ResponseStream implements Runnable, Output, Response.Subscriber<Reco
     public void run() {
         try {
             if (response instanceof Response.Events<?> events) {
-                follow(events);
+                subscribe(events);
             } else if (response instanceof Response.Body body) {
                 body.writer().write(this);
                 complete();
             }
         } catch (OutputGone e) {
-            giveUp(e.getMessage());
+            abort(e.getMessage());
         } catch (ApiException | RuntimeException e) {
-            if (over) {
+            if (closed) {
                 // The client has left, and the writer has failed only because of that.
-                giveUp(GONE);
+                abort(CLIENT_DISCONNECTED);
             } else {
                 Problem problem = router.problem(request, e);
-                connection.handOn(() -> fail(problem));
+                connection.runOnEventLoop(() -> fail(problem));
             }
         }
     }
 
-    private void giveUp(@Nullable String why) {
+    private void abort(@Nullable String reason) {
         log.debug(
                 "the answer to {} for {} was not sent completely: {}",
                 request.target(),
                 request.caller().name(),
-                why);
+                reason);
         connection.close("its answer is incomplete");
     }
 
@@ -121,31 +121,31 @@ final class ResponseStream implements Runnable, Output, Response.Subscriber<Reco
     }
 
     @Override
-    public void write(byte[] bytes, int from, int count) throws OutputGone {
+    public void write(byte[] bytes, int offset, int count) throws OutputGone {
         if (count == 0) {
             return;
         }
         try {
-            room.acquire();
+            writePermit.acquire();
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
             throw new OutputGone("the agent is shutting down");
         }
-        if (over) {
-            room.release();
-            throw new OutputGone(GONE);
+        if (closed) {
+            writePermit.release();
+            throw new OutputGone(CLIENT_DISCONNECTED);
         }
         // Copied to a direct buffer, which the kernel can read, and not to the small heap.
-        ByteBuf part = channel.alloc().directBuffer(count).writeBytes(bytes, from, count);
-        written += count;
-        connection.handOn(() -> send(part).addListener(this::taken));
+        ByteBuf chunk = channel.alloc().directBuffer(count).writeBytes(bytes, offset, count);
+        bytesWritten += count;
+        connection.runOnEventLoop(() -> send(chunk).addListener(this::onChunkWritten));
     }
 
-    private void taken(Future<?> part) {
-        if (part.isSuccess()) {
-            room.release();
+    private void onChunkWritten(Future<?> future) {
+        if (future.isSuccess()) {
+            writePermit.release();
         } else {
-            leave();
+            markClosed();
         }
     }
 
@@ -154,102 +154,102 @@ final class ResponseStream implements Runnable, Output, Response.Subscriber<Reco
      * only that.
      */
     private void complete() throws OutputGone {
-        if (length != UNKNOWN && written != length) {
-            throw new OutputGone("it ended after " + written + " of the " + length + " bytes that were announced");
+        if (length != UNKNOWN_LENGTH && bytesWritten != length) {
+            throw new OutputGone("it ended after " + bytesWritten + " of the " + length + " bytes that were announced");
         }
-        connection.handOn(this::finish);
+        connection.runOnEventLoop(this::finish);
     }
 
     @Override
-    public void whenGone(Runnable then) {
-        whenGone = then;
-        if (over) {
-            then.run();
+    public void whenGone(Runnable callback) {
+        whenGone = callback;
+        if (closed) {
+            callback.run();
         }
     }
 
     // --- Events, sent by any thread
 
-    private void follow(Response.Events<?> events) throws ApiException {
+    private void subscribe(Response.Events<?> events) throws ApiException {
         whenGone(events.source().subscribe(this));
-        connection.handOn(() -> {
-            begin();
+        connection.runOnEventLoop(() -> {
+            ensureHeadersSent();
             channel.flush();
-            mostUnread = unread + MOST_UNREAD_BYTES;
+            pendingBytesLimit = pendingBytes + MAX_PENDING_BYTES;
         });
     }
 
     @Override
-    public void next(Record event) {
-        ByteBuf line = line(event);
-        connection.handOn(() -> sendEvent(line));
+    public void onNext(Record event) {
+        ByteBuf line = encodeLine(event);
+        connection.runOnEventLoop(() -> sendEvent(line));
     }
 
     private void sendEvent(ByteBuf line) {
         int size = line.readableBytes();
-        if (over) {
+        if (closed) {
             return;
         }
-        if (unread + size > mostUnread) {
+        if (pendingBytes + size > pendingBytesLimit) {
             log.warn(
                     "{} does not read the events it follows: more than {} bytes are waiting; its connection is closed",
                     request.caller().name(),
-                    MOST_UNREAD_BYTES);
-            leave();
+                    MAX_PENDING_BYTES);
+            markClosed();
             connection.close("its client does not read");
             return;
         }
-        unread += size;
-        send(line).addListener(taken -> unread -= size);
+        pendingBytes += size;
+        send(line).addListener(future -> pendingBytes -= size);
     }
 
     @Override
-    public void end() {
-        connection.handOn(this::finish);
+    public void onComplete() {
+        connection.runOnEventLoop(this::finish);
     }
 
     // --- What is sent: on the event loop
 
-    private void begin() {
-        if (!begun) {
-            begun = true;
-            connection.begin(response.mediaType(), length);
+    private void ensureHeadersSent() {
+        if (!headersSent) {
+            headersSent = true;
+            connection.sendHeaders(response.mediaType(), length);
         }
     }
 
-    private ChannelFuture send(ByteBuf part) {
-        begin();
-        atLineStart = part.getByte(part.writerIndex() - 1) == LINE_END;
-        return channel.writeAndFlush(new DefaultHttpContent(part));
+    private ChannelFuture send(ByteBuf chunk) {
+        ensureHeadersSent();
+        atLineStart = chunk.getByte(chunk.writerIndex() - 1) == NEWLINE;
+        return channel.writeAndFlush(new DefaultHttpContent(chunk));
     }
 
-    private ByteBuf line(Record message) {
-        return Unpooled.wrappedBuffer(Messages.toBytes(message), new byte[] {LINE_END});
+    private ByteBuf encodeLine(Record message) {
+        return Unpooled.wrappedBuffer(Messages.toBytes(message), new byte[] {NEWLINE});
     }
 
     /** Sends an empty line, which shows that the stream is alive; only between two lines. */
-    void heartbeat() {
-        if (begun && !over && lines && atLineStart) {
-            send(Unpooled.wrappedBuffer(new byte[] {LINE_END})).addListener(ChannelFutureListener.CLOSE_ON_FAILURE);
+    void sendHeartbeat() {
+        if (headersSent && !closed && jsonLines && atLineStart) {
+            send(Unpooled.wrappedBuffer(new byte[] {NEWLINE})).addListener(ChannelFutureListener.CLOSE_ON_FAILURE);
         }
     }
 
     /** Ends the answer properly, so that the client knows that it has all of it. */
     private void finish() {
-        if (!over) {
-            begin();
-            leave();
-            connection.end();
+        if (!closed) {
+            ensureHeadersSent();
+            markClosed();
+            connection.endResponse();
         }
     }
 
     /** Tells the client that the answer failed: by another answer, by a last line, or by closing the connection. */
     private void fail(Problem problem) {
-        if (over) {
+        if (closed) {
             return;
         }
-        if (!begun) {
-            leave();
+        if (!headersSent) {
+            markClosed();
             connection.send(router.document(problem));
             return;
         }
@@ -258,8 +258,8 @@ final class ResponseStream implements Runnable, Output, Response.Subscriber<Reco
                 request.target(),
                 request.caller().name(),
                 problem.detail());
-        if (lines && atLineStart) {
-            send(line(InspectLine.of(problem))).addListener(ChannelFutureListener.CLOSE_ON_FAILURE);
+        if (jsonLines && atLineStart) {
+            send(encodeLine(InspectLine.of(problem))).addListener(ChannelFutureListener.CLOSE_ON_FAILURE);
             finish();
         } else {
             connection.close("its answer is incomplete");
@@ -269,7 +269,7 @@ final class ResponseStream implements Runnable, Output, Response.Subscriber<Reco
     /**
      * When the server closes, events end properly. A body is cut off, so that the client sees that it is incomplete.
      */
-    void serverCloses() {
+    void onServerShutdown() {
         if (response instanceof Response.Events) {
             finish();
         } else {
@@ -278,11 +278,11 @@ final class ResponseStream implements Runnable, Output, Response.Subscriber<Reco
     }
 
     /** Marks the answer as ended, and runs what was to be done then. */
-    void leave() {
-        if (!over) {
-            over = true;
+    void markClosed() {
+        if (!closed) {
+            closed = true;
             // The writer may be waiting for a part that will never be sent.
-            room.release();
+            writePermit.release();
             whenGone.run();
         }
     }

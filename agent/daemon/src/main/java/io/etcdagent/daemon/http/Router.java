@@ -25,7 +25,7 @@ public final class Router {
     private static final Logger log = LoggerFactory.getLogger(Router.class);
 
     private final List<Route> routes;
-    private final String remedy;
+    private final String forbiddenHint;
     private final AuditLog audit;
     private final SecureRandom random = new SecureRandom();
 
@@ -35,15 +35,15 @@ public final class Router {
         POST,
         DELETE;
 
-        boolean answers(String requested) {
-            return name().equals(requested) || (this == GET && requested.equals("HEAD"));
+        boolean matches(String requestMethod) {
+            return name().equals(requestMethod) || (this == GET && requestMethod.equals("HEAD"));
         }
     }
 
     /** Answers the requests of a route. May block; it runs on a worker's thread. */
     @FunctionalInterface
     public interface Endpoint {
-        Response answer(Request request) throws ApiException;
+        Response handle(Request request) throws ApiException;
     }
 
     /**
@@ -57,17 +57,17 @@ public final class Router {
     public record Route(Method method, String path, Role role, String mediaType, Endpoint endpoint) {
 
         /** The values of the path's variables, by name, if the path fits. */
-        private Optional<Map<String, String>> match(List<String> given) {
-            String[] wanted = path.substring(1).split("/", -1);
-            if (given.size() != wanted.length) {
+        private Optional<Map<String, String>> match(List<String> segments) {
+            String[] template = path.substring(1).split("/", -1);
+            if (segments.size() != template.length) {
                 return Optional.empty();
             }
             Map<String, String> variables = new HashMap<>();
-            for (int i = 0; i < wanted.length; i++) {
-                String segment = given.get(i);
-                if (wanted[i].startsWith("{") && !segment.isEmpty()) {
-                    variables.put(wanted[i].substring(1, wanted[i].length() - 1), segment);
-                } else if (!wanted[i].equals(segment)) {
+            for (int i = 0; i < template.length; i++) {
+                String segment = segments.get(i);
+                if (template[i].startsWith("{") && !segment.isEmpty()) {
+                    variables.put(template[i].substring(1, template[i].length() - 1), segment);
+                } else if (!template[i].equals(segment)) {
                     return Optional.empty();
                 }
             }
@@ -83,34 +83,34 @@ public final class Router {
     /**
      * Makes a router for these routes.
      *
-     * @param remedy tells a caller whose role is too low how to get a higher one
+     * @param forbiddenHint tells a caller whose role is too low how to get a higher one
      */
-    public Router(List<Route> routes, String remedy, AuditLog audit) {
+    public Router(List<Route> routes, String forbiddenHint, AuditLog audit) {
         this.routes = List.copyOf(routes);
-        this.remedy = remedy;
+        this.forbiddenHint = forbiddenHint;
         this.audit = audit;
     }
 
     /** Answers on the calling thread, which blocks for as long as the route does. */
-    public Response answer(Request request) {
+    public Response handle(Request request) {
         Response response;
         try {
-            response = find(request);
+            response = dispatch(request);
         } catch (ApiException | RuntimeException e) {
             response = document(problem(request, e));
         }
-        return response instanceof Response.Document document ? audited(request, document) : response;
+        return response instanceof Response.Document document ? auditIfRequired(request, document) : response;
     }
 
     /** The answer to a request for which no thread is free. */
     Response.Document busy(Request request) {
-        Problem problem = ProblemType.BUSY.because("Too many requests are waiting. Nothing was done; try again.");
-        return audited(request, document(problem).with("Retry-After", "1"));
+        Problem problem = ProblemType.BUSY.toProblem("Too many requests are waiting. Nothing was done; try again.");
+        return auditIfRequired(request, document(problem).withHeader("Retry-After", "1"));
     }
 
     /** The answer to what could not be read as a request. */
-    Response.Document unreadable(Caller caller, Problem problem) {
-        audit.unread(caller, problem);
+    Response.Document malformed(Caller caller, Problem problem) {
+        audit.recordMalformed(caller, problem);
         return document(problem);
     }
 
@@ -123,31 +123,31 @@ public final class Router {
      * the details.
      */
     Problem problem(Request request, Exception failure) {
-        if (failure instanceof ApiException refusal) {
-            return refusal.problem();
+        if (failure instanceof ApiException apiException) {
+            return apiException.problem();
         }
         String id = HexFormat.of().toHexDigits(random.nextInt());
         log.error("error {} while answering {} {}", id, request.method(), request.target(), failure);
-        return ProblemType.INTERNAL_ERROR.because("This is a bug in the agent. Its log has the details under the ID "
+        return ProblemType.INTERNAL_ERROR.toProblem("This is a bug in the agent. Its log has the details under the ID "
                 + id + ": journalctl -u etcd-agent | grep -A 30 " + id);
     }
 
     /** Writes the audit line before the answer is sent, so that nobody gets an answer without one. */
-    private Response.Document audited(Request request, Response.Document answer) {
-        boolean looks = Method.GET.answers(request.method());
-        if (!looks || answer.status() == ProblemType.FORBIDDEN.status()) {
-            audit.record(request, answer);
+    private Response.Document auditIfRequired(Request request, Response.Document response) {
+        boolean readOnly = Method.GET.matches(request.method());
+        if (!readOnly || response.status() == ProblemType.FORBIDDEN.status()) {
+            audit.record(request, response);
         }
-        return answer;
+        return response;
     }
 
-    private Response find(Request request) throws ApiException {
-        List<String> path = request.path();
+    private Response dispatch(Request request) throws ApiException {
+        List<String> path = request.pathSegments();
         TreeSet<String> allowed = new TreeSet<>();
         for (Route route : routes) {
             Optional<Map<String, String>> variables = route.match(path);
-            if (variables.isPresent() && route.method().answers(request.method())) {
-                return ask(route, request, variables.get());
+            if (variables.isPresent() && route.method().matches(request.method())) {
+                return invoke(route, request, variables.get());
             }
             if (variables.isPresent()) {
                 allowed.addAll(
@@ -157,38 +157,38 @@ public final class Router {
             }
         }
         if (allowed.isEmpty()) {
-            throw ProblemType.NOT_FOUND.refusal("No route has this path; GET /openapi.yaml describes them all.");
+            throw ProblemType.NOT_FOUND.toException("No route has this path; GET /openapi.yaml describes them all.");
         }
         String allow = String.join(", ", allowed);
-        return document(ProblemType.METHOD_NOT_ALLOWED.because("This path supports " + allow + '.'))
-                .with("Allow", allow);
+        return document(ProblemType.METHOD_NOT_ALLOWED.toProblem("This path supports " + allow + '.'))
+                .withHeader("Allow", allow);
     }
 
-    private Response ask(Route route, Request request, Map<String, String> variables) throws ApiException {
+    private Response invoke(Route route, Request request, Map<String, String> variables) throws ApiException {
         Caller caller = request.caller();
         if (!caller.role().includes(route.role())) {
-            throw ProblemType.FORBIDDEN.refusal(route + " needs the role "
+            throw ProblemType.FORBIDDEN.toException(route + " needs the role "
                     + route.role().wireName() + "; you, " + caller.name() + ", have "
-                    + caller.role().wireName() + ". " + remedy);
+                    + caller.role().wireName() + ". " + forbiddenHint);
         }
         // A parameter that would be ignored, such as ?dryRun=true, must not turn into the real thing.
         if (route.method() != Method.GET && request.hasQuery()) {
-            throw ProblemType.BAD_REQUEST.refusal(
+            throw ProblemType.BAD_REQUEST.toException(
                     route + " takes no query parameters; send them in the body. Nothing was done.");
         }
         // No browser sends a form as JSON, so this also keeps out forms on other web sites.
         if (route.method() == Method.POST && !isJson(request)) {
-            throw ProblemType.UNSUPPORTED_MEDIA_TYPE.refusal(
+            throw ProblemType.UNSUPPORTED_MEDIA_TYPE.toException(
                     route + " takes JSON: send the header Content-Type: application/json.");
         }
         if (route.role() == Role.INSPECT) {
-            audit.reads(request);
+            audit.recordRead(request);
         }
-        request.prepareFor(variables);
-        Response response = route.endpoint().answer(request);
+        request.bind(variables);
+        Response response = route.endpoint().handle(request);
         // Probes and scrapers read the routes with plain text, and add parameters of their own.
         if (!route.mediaType().startsWith("text/")) {
-            request.refuseUnknownParameters();
+            request.rejectUnknownParameters();
         }
         return response;
     }

@@ -24,19 +24,19 @@ import javax.net.ssl.X509TrustManager;
  * encryption (AEAD) and forward secrecy (ECDHE), and requires a client certificate. The implementation is the JDK's.
  *
  * @param context creates the TLS side of connections
- * @param clients verifies the clients' certificates
+ * @param trustManager verifies the clients' certificates
  */
-record ServerTls(SslContext context, X509TrustManager clients) {
+record ServerTls(SslContext context, X509TrustManager trustManager) {
 
     private static final String[] PROTOCOLS = {"TLSv1.3", "TLSv1.2"};
 
     /** The JDK keeps twenty thousand sessions by default, each with the client's certificates. */
-    private static final int RESUMABLE_SESSIONS = 64;
+    private static final int SESSION_CACHE_SIZE = 64;
 
-    private static final long RESUMABLE_SECONDS = 600;
+    private static final long SESSION_TIMEOUT_SECONDS = 600;
 
     /** Any value will do, because only the certificate is checked. */
-    private static final String ANY_KEY_EXCHANGE = "UNKNOWN";
+    private static final String AUTH_TYPE = "UNKNOWN";
 
     /**
      * Reads the files.
@@ -44,21 +44,21 @@ record ServerTls(SslContext context, X509TrustManager clients) {
      * @throws TlsFilesException if a file is missing, unreadable or not PEM of its kind, or if the key does not match
      *     the certificate
      */
-    static ServerTls read(TlsListener.Files files) throws TlsFilesException {
-        KeyManagerFactory own = KeyManagers.read(AgentPem.of(files.cert()), AgentPem.of(files.key()));
-        X509TrustManager clients = AgentPem.of(files.clientCa()).trustManager();
+    static ServerTls read(TlsListener.TlsFiles files) throws TlsFilesException {
+        KeyManagerFactory keyManagers = KeyManagers.read(AgentPem.of(files.cert()), AgentPem.of(files.key()));
+        X509TrustManager trustManager = AgentPem.of(files.clientCa()).trustManager();
         try {
-            SslContext context = SslContextBuilder.forServer(own)
+            SslContext context = SslContextBuilder.forServer(keyManagers)
                     .sslProvider(SslProvider.JDK)
-                    .trustManager(clients)
+                    .trustManager(trustManager)
                     .clientAuth(ClientAuth.REQUIRE)
                     .protocols(PROTOCOLS)
                     // HTTP/2 allows exactly the ciphers with AEAD and ECDHE.
                     .ciphers(CipherOrder.cheapestFirst(Http2SecurityUtil.CIPHERS), SupportedCipherSuiteFilter.INSTANCE)
-                    .sessionCacheSize(RESUMABLE_SESSIONS)
-                    .sessionTimeout(RESUMABLE_SECONDS)
+                    .sessionCacheSize(SESSION_CACHE_SIZE)
+                    .sessionTimeout(SESSION_TIMEOUT_SECONDS)
                     .build();
-            return new ServerTls(context, clients);
+            return new ServerTls(context, trustManager);
         } catch (SSLException e) {
             throw new TlsFilesException(files.cert(), "TLS cannot be set up with it: " + e.getMessage(), e);
         }
@@ -69,13 +69,13 @@ record ServerTls(SslContext context, X509TrustManager clients) {
      *
      * @param chain the client's certificate, followed by the other certificates that it sent
      */
-    Optional<String> fault(List<X509Certificate> chain, Instant now) {
-        Optional<String> expired = expired(chain.get(0), now);
-        if (expired.isPresent()) {
-            return expired;
+    Optional<String> validate(List<X509Certificate> chain, Instant now) {
+        Optional<String> expiryError = checkExpiry(chain.get(0), now);
+        if (expiryError.isPresent()) {
+            return expiryError;
         }
         try {
-            clients.checkClientTrusted(chain.toArray(X509Certificate[]::new), ANY_KEY_EXCHANGE);
+            trustManager.checkClientTrusted(chain.toArray(X509Certificate[]::new), AUTH_TYPE);
             return Optional.empty();
         } catch (CertificateException e) {
             return Optional.of("none of the current CAs has signed it: " + e.getMessage());
@@ -86,8 +86,8 @@ record ServerTls(SslContext context, X509TrustManager clients) {
      * Whether, and when, the certificate expired. The JDK does not check this for a certificate that is itself among
      * the trusted ones.
      */
-    static Optional<String> expired(X509Certificate certificate, Instant now) {
-        Instant end = certificate.getNotAfter().toInstant();
-        return end.isBefore(now) ? Optional.of("it expired at " + end) : Optional.empty();
+    static Optional<String> checkExpiry(X509Certificate certificate, Instant now) {
+        Instant notAfter = certificate.getNotAfter().toInstant();
+        return notAfter.isBefore(now) ? Optional.of("it expired at " + notAfter) : Optional.empty();
     }
 }

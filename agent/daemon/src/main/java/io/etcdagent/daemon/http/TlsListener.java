@@ -54,45 +54,45 @@ public final class TlsListener implements AutoCloseable {
 
     private static final Logger log = LoggerFactory.getLogger(TlsListener.class);
 
-    private static final String REMEDY =
+    private static final String FORBIDDEN_HINT =
             "ETCD_AGENT_REMOTE_OBSERVE, _INSPECT and _OPERATE in /etc/default/etcd-agent on that host say whose"
                     + " certificates have which role.";
-    private static final int WORKERS = 2;
-    private static final Duration LOOK_EVERY = Duration.ofMillis(500);
+    private static final int WORKER_THREADS = 2;
+    private static final Duration POLL_INTERVAL = Duration.ofMillis(500);
 
     /** A connection is closed if the client acknowledges no data for this time. */
-    private static final int UNACKNOWLEDGED_MILLIS = 30_000;
+    private static final int TCP_USER_TIMEOUT_MILLIS = 30_000;
 
     /** Limits for texts from clients in the log: names in certificates, and reasons for rejections. */
-    private static final int NAME_CHARACTERS = 100;
+    private static final int MAX_NAME_LENGTH = 100;
 
-    private static final int REASON_CHARACTERS = 200;
+    private static final int MAX_REASON_LENGTH = 200;
 
     private final Settings settings;
     private final Limits limits;
     private final String address;
     private final RenewedFiles<ServerTls> files;
     private final Time time;
-    private final EventLoopGroup loops;
-    private final ThreadPoolExecutor operators;
-    private final ThreadPoolExecutor observers;
+    private final EventLoopGroup eventLoops;
+    private final ThreadPoolExecutor operatorPool;
+    private final ThreadPoolExecutor observerPool;
     private final HttpServer server;
 
     /** Runs the computations of handshakes, which would block an event loop for too long. */
-    private final ExecutorService tls;
+    private final ExecutorService handshakeExecutor;
 
     /** Checks the files and the connections. */
-    private final Loop checks;
+    private final Loop pollLoop;
 
     private final Set<Connection> connections = ConcurrentHashMap.newKeySet();
 
     /** The number of handshakes that are running. Used by the event loop only. */
-    private int handshakes;
+    private int activeHandshakes;
 
     private @Nullable Channel listener;
 
     /** Why the listener could not bind to its address, for operators. */
-    private volatile Optional<String> bindFault = Optional.empty();
+    private volatile Optional<String> bindError = Optional.empty();
 
     /**
      * The files with the listener's certificates; all are PEM.
@@ -101,14 +101,14 @@ public final class TlsListener implements AutoCloseable {
      * @param key its private key
      * @param clientCa the CAs that sign clients' certificates
      */
-    public record Files(Path cert, Path key, Path clientCa) {
+    public record TlsFiles(Path cert, Path key, Path clientCa) {
 
         List<Path> all() {
             return List.of(cert, key, clientCa);
         }
 
         /** Reads the files, and says why they cannot be used, with the remedy; empty if they can. */
-        public Optional<String> fault() {
+        public Optional<String> validate() {
             try {
                 ServerTls.read(this);
                 return Optional.empty();
@@ -123,7 +123,7 @@ public final class TlsListener implements AutoCloseable {
      *
      * @param address an address of this host, or the wildcard address for all of them
      */
-    public record Settings(InetSocketAddress address, Files files, CertificateRoles roles) {
+    public record Settings(InetSocketAddress address, TlsFiles files, CertificateRoles roles) {
 
         /** The files that contain certificates. */
         public List<Path> certificates() {
@@ -134,26 +134,26 @@ public final class TlsListener implements AutoCloseable {
     /**
      * How much clients may use.
      *
-     * @param handshakes the number of handshakes at a time; further connections wait until they are accepted
-     * @param handshake how long a handshake may take
+     * @param maxHandshakes the number of handshakes at a time; further connections wait until they are accepted
+     * @param handshakeTimeout how long a handshake may take
      */
-    record Limits(HttpServer.Limits http, int handshakes, Duration handshake) {
+    record Limits(HttpServer.Limits http, int maxHandshakes, Duration handshakeTimeout) {
 
-        static Limits usual() {
-            return new Limits(HttpServer.Limits.ofOtherMachines(), 64, Duration.ofSeconds(10));
+        static Limits defaults() {
+            return new Limits(HttpServer.Limits.remote(), 64, Duration.ofSeconds(10));
         }
     }
 
     /**
      * Reads the files. Nothing is open before {@link #start}.
      *
-     * @param writers write streamed bodies; they stay the caller's
+     * @param streamPool write streamed bodies; they stay the caller's
      */
-    public TlsListener(Settings settings, List<Router.Route> routes, Executor writers, Time time) {
-        this(settings, Limits.usual(), routes, writers, time);
+    public TlsListener(Settings settings, List<Router.Route> routes, Executor streamPool, Time time) {
+        this(settings, Limits.defaults(), routes, streamPool, time);
     }
 
-    TlsListener(Settings settings, Limits limits, List<Router.Route> routes, Executor writers, Time time) {
+    TlsListener(Settings settings, Limits limits, List<Router.Route> routes, Executor streamPool, Time time) {
         this.settings = settings;
         this.limits = limits;
         this.address = NetUtil.toSocketAddressString(settings.address());
@@ -164,40 +164,44 @@ public final class TlsListener implements AutoCloseable {
                 log,
                 time::nanos);
         this.time = time;
-        this.checks = new Loop("remote-checks", this::look, time);
-        this.loops = new MultiThreadIoEventLoopGroup(
+        this.pollLoop = new Loop("remote-checks", this::poll, time);
+        this.eventLoops = new MultiThreadIoEventLoopGroup(
                 1, new DefaultThreadFactory("remote-io", true), EpollIoHandler.newFactory());
         // Each connection has one request at a time, so there is room for all of them to wait.
-        this.operators = HttpServer.workers(WORKERS, limits.http().connections(), "remote-worker");
-        this.observers = HttpServer.workers(WORKERS, limits.http().connections(), "remote-observer");
-        this.tls = Executors.newSingleThreadExecutor(new DefaultThreadFactory("remote-tls", true));
-        Router router = new Router(routes, REMEDY, new AuditLog(System::nanoTime));
+        this.operatorPool =
+                HttpServer.newWorkerPool(WORKER_THREADS, limits.http().maxConnections(), "remote-worker");
+        this.observerPool =
+                HttpServer.newWorkerPool(WORKER_THREADS, limits.http().maxConnections(), "remote-observer");
+        this.handshakeExecutor = Executors.newSingleThreadExecutor(new DefaultThreadFactory("remote-tls", true));
+        Router router = new Router(routes, FORBIDDEN_HINT, new AuditLog(System::nanoTime));
         this.server = new HttpServer(
-                new HttpServer.Service(router, operators, observers, writers), limits.http(), loops.next());
+                new HttpServer.Service(router, operatorPool, observerPool, streamPool),
+                limits.http(),
+                eventLoops.next());
     }
 
     /** Opens the listener as soon as possible, without waiting for that. */
     public void start() {
-        fault().ifPresent(fault -> log.warn("{} See: etcd-agent --check-config", fault));
-        checks.start();
+        error().ifPresent(error -> log.warn("{} See: etcd-agent --check-config", error));
+        pollLoop.start();
     }
 
     /** Checks the clients' certificates first, because that works even if the files or the address cannot be used. */
-    private Duration look() {
-        connections.forEach(Connection::closeUnlessValid);
+    private Duration poll() {
+        connections.forEach(Connection::closeIfInvalid);
         files.look();
         if (listener == null && files.latest().isPresent()) {
             bind();
         }
-        return LOOK_EVERY;
+        return POLL_INTERVAL;
     }
 
     private void bind() {
-        ChannelFuture binding = new ServerBootstrap()
-                .group(loops)
+        ChannelFuture bindFuture = new ServerBootstrap()
+                .group(eventLoops)
                 .channelFactory(EpollServerSocketChannel::new)
                 .childOption(ChannelOption.TCP_NODELAY, true)
-                .childOption(EpollChannelOption.TCP_USER_TIMEOUT, UNACKNOWLEDGED_MILLIS)
+                .childOption(EpollChannelOption.TCP_USER_TIMEOUT, TCP_USER_TIMEOUT_MILLIS)
                 .childHandler(new ChannelInitializer<Channel>() {
                     @Override
                     protected void initChannel(Channel channel) {
@@ -206,35 +210,35 @@ public final class TlsListener implements AutoCloseable {
                 })
                 .bind(settings.address())
                 .awaitUninterruptibly();
-        if (binding.isSuccess()) {
-            listener = binding.channel();
-            bindFault = Optional.empty();
+        if (bindFuture.isSuccess()) {
+            listener = bindFuture.channel();
+            bindError = Optional.empty();
             log.info("the API is also served over TLS on {}", address);
             return;
         }
-        String fault = "The TLS listener cannot bind to " + address + ": "
-                + binding.cause().getMessage() + ". It keeps retrying; see: ss -ltnp 'sport = :"
+        String error = "The TLS listener cannot bind to " + address + ": "
+                + bindFuture.cause().getMessage() + ". It keeps retrying; see: ss -ltnp 'sport = :"
                 + settings.address().getPort() + "'.";
-        if (!bindFault.equals(Optional.of(fault))) {
-            bindFault = Optional.of(fault);
-            log.warn("{}", fault);
+        if (!bindError.equals(Optional.of(error))) {
+            bindError = Optional.of(error);
+            log.warn("{}", error);
         }
     }
 
     private void accept(Channel channel) {
-        ServerTls now = files.latest().orElseThrow();
-        SslHandler handshake = new SslHandler(now.context().newEngine(channel.alloc()), tls);
-        handshake.setHandshakeTimeout(limits.handshake().toNanos(), TimeUnit.NANOSECONDS);
-        channel.pipeline().addLast(handshake).addLast(new Admission(now));
-        handshakes(channel, 1);
-        handshake.handshakeFuture().addListener(over -> handshakes(channel, -1));
+        ServerTls currentTls = files.latest().orElseThrow();
+        SslHandler sslHandler = new SslHandler(currentTls.context().newEngine(channel.alloc()), handshakeExecutor);
+        sslHandler.setHandshakeTimeout(limits.handshakeTimeout().toNanos(), TimeUnit.NANOSECONDS);
+        channel.pipeline().addLast(sslHandler).addLast(new HandshakeHandler(currentTls));
+        updateHandshakeCount(channel, 1);
+        sslHandler.handshakeFuture().addListener(future -> updateHandshakeCount(channel, -1));
     }
 
     /** Counts the running handshakes. At the limit, new connections wait in the kernel until a handshake has ended. */
-    private void handshakes(Channel channel, int more) {
-        handshakes += more;
+    private void updateHandshakeCount(Channel channel, int delta) {
+        activeHandshakes += delta;
         if (channel.parent().isActive()) {
-            channel.parent().config().setAutoRead(handshakes < limits.handshakes());
+            channel.parent().config().setAutoRead(activeHandshakes < limits.maxHandshakes());
         }
     }
 
@@ -242,12 +246,12 @@ public final class TlsListener implements AutoCloseable {
      * Handles the end of a handshake. A client that has passed gets a name and a role, and is served from then on. All
      * others are disconnected before they can send any HTTP.
      */
-    private final class Admission extends ChannelInboundHandlerAdapter {
+    private final class HandshakeHandler extends ChannelInboundHandlerAdapter {
 
-        private final ServerTls usedTls;
+        private final ServerTls serverTls;
 
-        Admission(ServerTls usedTls) {
-            this.usedTls = usedTls;
+        HandshakeHandler(ServerTls serverTls) {
+            this.serverTls = serverTls;
         }
 
         @Override
@@ -275,15 +279,15 @@ public final class TlsListener implements AutoCloseable {
                     .map(X509Certificate.class::cast)
                     .toList();
             Caller caller = caller(chain.get(0), address(ctx.channel()));
-            Connection connection = new Connection(ctx.channel(), chain, caller, usedTls);
-            Optional<String> fault = connection.fault();
-            if (fault.isPresent()) {
-                logRejection(ctx.channel(), caller.name(), "its certificate is not valid: " + fault.get());
+            Connection connection = new Connection(ctx.channel(), chain, caller, serverTls);
+            Optional<String> error = connection.validate();
+            if (error.isPresent()) {
+                logRejection(ctx.channel(), caller.name(), "its certificate is not valid: " + error.get());
                 HttpServer.close(ctx.channel(), "its certificate is not valid");
                 return;
             }
             connections.add(connection);
-            ctx.channel().closeFuture().addListener(closed -> connections.remove(connection));
+            ctx.channel().closeFuture().addListener(future -> connections.remove(connection));
             if (server.serve(ctx.channel(), caller)) {
                 ctx.pipeline().remove(this);
             }
@@ -299,9 +303,9 @@ public final class TlsListener implements AutoCloseable {
     /**
      * Logs a rejection, a few times for each host, so that a port scan does not hide the rejection of other clients.
      */
-    private void logRejection(Channel channel, String who, String why) {
+    private void logRejection(Channel channel, String callerName, String reason) {
         String host = address(channel).replaceFirst(":[0-9]+$", "");
-        server.logRejection(host, who, AuditLog.printable(why, REASON_CHARACTERS));
+        server.logRejection(host, callerName, AuditLog.sanitize(reason, MAX_REASON_LENGTH));
     }
 
     private static String address(Channel channel) {
@@ -314,21 +318,21 @@ public final class TlsListener implements AutoCloseable {
      * Names the client by its certificate, which is the same wherever it connects from. The name is put in quotes, and
      * its own quotes are escaped.
      */
-    private Caller caller(X509Certificate certificate, String from) {
+    private Caller caller(X509Certificate certificate, String remoteAddress) {
         CertificateRoles.Grant grant = settings.roles().grant(certificate);
         String subject = CertificateNames.commonName(certificate)
                 .map(name -> '"'
-                        + AuditLog.printable(name, NAME_CHARACTERS)
+                        + AuditLog.sanitize(name, MAX_NAME_LENGTH)
                                 .replace("\\", "\\\\")
                                 .replace("\"", "\\\"")
                         + '"')
                 .orElseGet(() -> "without a common name, serial "
                         + certificate.getSerialNumber().toString(16));
-        String granted = grant.by()
-                .map(name -> " (" + AuditLog.printable(name.toString()) + ")")
+        String matchedName = grant.matchedName()
+                .map(name -> " (" + AuditLog.sanitize(name.toString()) + ")")
                 .orElse("");
-        String client = "certificate " + subject + granted;
-        return new Caller(client + " from " + from, client, grant.role());
+        String client = "certificate " + subject + matchedName;
+        return new Caller(client + " from " + remoteAddress, client, grant.role());
     }
 
     /** A connection that is served, as long as its client's certificate is valid. */
@@ -339,13 +343,13 @@ public final class TlsListener implements AutoCloseable {
         private final Caller caller;
 
         /** The settings with which the certificate was last verified. */
-        private volatile ServerTls verifiedBy;
+        private volatile ServerTls verifiedWith;
 
-        Connection(Channel channel, List<X509Certificate> chain, Caller caller, ServerTls verifiedBy) {
+        Connection(Channel channel, List<X509Certificate> chain, Caller caller, ServerTls verifiedWith) {
             this.channel = channel;
             this.chain = chain;
             this.caller = caller;
-            this.verifiedBy = verifiedBy;
+            this.verifiedWith = verifiedWith;
         }
 
         /**
@@ -353,51 +357,51 @@ public final class TlsListener implements AutoCloseable {
          * files.
          */
         @SuppressWarnings("ReferenceEquality") // It must be the same instance, not an equal one.
-        Optional<String> fault() {
-            ServerTls now = files.latest().orElseThrow();
-            if (now == verifiedBy) {
-                return ServerTls.expired(chain.get(0), time.now());
+        Optional<String> validate() {
+            ServerTls currentTls = files.latest().orElseThrow();
+            if (currentTls == verifiedWith) {
+                return ServerTls.checkExpiry(chain.get(0), time.now());
             }
-            Optional<String> fault = now.fault(chain, time.now());
-            if (fault.isEmpty()) {
-                verifiedBy = now;
+            Optional<String> error = currentTls.validate(chain, time.now());
+            if (error.isEmpty()) {
+                verifiedWith = currentTls;
             }
-            return fault;
+            return error;
         }
 
         /**
          * Closes the connection, whatever it is doing, if its certificate is no longer valid, or if that cannot be
          * checked.
          */
-        void closeUnlessValid() {
-            Optional<String> fault;
+        void closeIfInvalid() {
+            Optional<String> error;
             try {
-                fault = fault();
+                error = validate();
             } catch (RuntimeException e) {
                 log.error("the certificate of {} could not be checked", caller.name(), e);
-                fault = Optional.of("checking it failed with an internal error");
+                error = Optional.of("checking it failed with an internal error");
             }
-            if (fault.isPresent()) {
+            if (error.isPresent()) {
                 // Removed now, so that this is logged only once, however long closing takes.
                 connections.remove(this);
                 log.warn(
                         "the connection of {} is closed, because its certificate is no longer valid: {}",
                         caller.name(),
-                        AuditLog.printable(fault.get()));
+                        AuditLog.sanitize(error.get()));
                 HttpServer.close(channel, "its certificate is no longer valid");
             }
         }
     }
 
     /** What is wrong with the listener now, in a sentence for operators; empty if nothing is. */
-    public Optional<String> fault() {
+    public Optional<String> error() {
         return files.fault()
-                .map(fault -> files.latest().isPresent()
-                        ? "The TLS listener keeps using its old files, because the new ones cannot be used: " + fault
+                .map(error -> files.latest().isPresent()
+                        ? "The TLS listener keeps using its old files, because the new ones cannot be used: " + error
                                 + "."
-                        : "The TLS listener on " + address + " is closed, because its files cannot be used: " + fault
+                        : "The TLS listener on " + address + " is closed, because its files cannot be used: " + error
                                 + ".")
-                .or(() -> bindFault);
+                .or(() -> bindError);
     }
 
     /**
@@ -406,18 +410,18 @@ public final class TlsListener implements AutoCloseable {
      */
     @Override
     public void close() {
-        if (loops.isShuttingDown()) {
+        if (eventLoops.isShuttingDown()) {
             return;
         }
-        checks.close();
-        tls.shutdownNow();
+        pollLoop.close();
+        handshakeExecutor.shutdownNow();
         if (listener != null) {
             listener.close().awaitUninterruptibly();
         }
         server.close();
-        operators.shutdownNow();
-        observers.shutdownNow();
-        if (!loops.shutdownGracefully(0, 1, TimeUnit.SECONDS).awaitUninterruptibly(2, TimeUnit.SECONDS)) {
+        operatorPool.shutdownNow();
+        observerPool.shutdownNow();
+        if (!eventLoops.shutdownGracefully(0, 1, TimeUnit.SECONDS).awaitUninterruptibly(2, TimeUnit.SECONDS)) {
             log.debug("the event loop of the TLS listener is left behind");
         }
     }

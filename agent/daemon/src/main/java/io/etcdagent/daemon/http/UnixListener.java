@@ -48,104 +48,105 @@ public final class UnixListener implements AutoCloseable {
 
     private static final Logger log = LoggerFactory.getLogger(UnixListener.class);
 
-    private static final String REMEDY = "root and the user that the agent runs as may do everything: try sudo.";
+    private static final String FORBIDDEN_HINT =
+            "root and the user that the agent runs as may do everything: try sudo.";
 
     /** The package creates this group. Its members may connect. */
     private static final String GROUP = "etcd-agent";
 
-    private static final String NEW = ".new";
+    private static final String TEMP_SUFFIX = ".new";
 
     /** sun_path holds 108 bytes, the last of which is zero (unix(7)). */
-    private static final int LONGEST_ADDRESS = 107;
+    private static final int MAX_PATH_BYTES = 107;
 
     /** The bits of a mode that say what kind of file it is, and their value for a socket (inode(7)). */
-    private static final int KIND_OF_FILE = 0170000;
+    private static final int S_IFMT = 0170000;
 
-    private static final int SOCKET = 0140000;
+    private static final int S_IFSOCK = 0140000;
 
     private final Path path;
     private final Channel listener;
-    private final HttpServer operators;
-    private final HttpServer observers;
-    private @Nullable Object identity;
+    private final HttpServer operatorServer;
+    private final HttpServer observerServer;
+    private @Nullable Object fileKey;
 
-    private UnixListener(Path path, Channel listener, HttpServer operators, HttpServer observers) {
+    private UnixListener(Path path, Channel listener, HttpServer operatorServer, HttpServer observerServer) {
         this.path = path;
         this.listener = listener;
-        this.operators = operators;
-        this.observers = observers;
+        this.operatorServer = operatorServer;
+        this.observerServer = observerServer;
     }
 
     /**
      * Opens the socket with mode 0660, and serves it until this is closed. Do not call it on an event loop.
      *
      * @param socket its directory must exist; the file of a dead agent is replaced
-     * @param loops an epoll event loop group; like the threads, it stays the caller's
-     * @param workers answer the requests of operators
-     * @param others answer the requests of those who may only observe, so that they never keep an operator waiting
-     * @param writers write streamed bodies, each for as long as its client takes
+     * @param eventLoops an epoll event loop group; like the threads, it stays the caller's
+     * @param operatorPool answer the requests of operators
+     * @param observerPool answer the requests of those who may only observe, so that they never keep an operator waiting
+     * @param streamPool write streamed bodies, each for as long as its client takes
      * @throws IOException if the socket cannot be opened, with a message for operators
      */
     public static UnixListener open(
             Path socket,
             List<Router.Route> routes,
             HttpServer.Limits limits,
-            EventLoopGroup loops,
-            Executor workers,
-            Executor others,
-            Executor writers)
+            EventLoopGroup eventLoops,
+            Executor operatorPool,
+            Executor observerPool,
+            Executor streamPool)
             throws IOException {
         Path path = socket.toAbsolutePath();
-        Path bound = path.resolveSibling(path.getFileName() + NEW);
-        checkPath(path, bound);
-        refuseUnlessDead(path);
-        refuseUnlessDead(bound);
+        Path tempPath = path.resolveSibling(path.getFileName() + TEMP_SUFFIX);
+        checkPath(path, tempPath);
+        checkNotInUse(path);
+        checkNotInUse(tempPath);
         try {
-            Files.deleteIfExists(bound);
+            Files.deleteIfExists(tempPath);
         } catch (IOException e) {
             throw new IOException("The socket of a dead agent cannot be removed: " + e, e);
         }
-        Users users = Users.read();
+        LocalUsers users = LocalUsers.read();
 
-        EventExecutor loop = loops.next();
-        Router router = new Router(routes, REMEDY, new AuditLog(System::nanoTime));
-        HttpServer.Service service = new HttpServer.Service(router, workers, others, writers);
-        HttpServer operators = new HttpServer(service, limits, loop);
-        HttpServer observers =
-                new HttpServer(service, limits.ofConnections(Math.max(1, limits.connections() / 2)), loop);
-        ChannelFuture binding = new ServerBootstrap()
-                .group(loops)
+        EventExecutor eventLoop = eventLoops.next();
+        Router router = new Router(routes, FORBIDDEN_HINT, new AuditLog(System::nanoTime));
+        HttpServer.Service service = new HttpServer.Service(router, operatorPool, observerPool, streamPool);
+        HttpServer operatorServer = new HttpServer(service, limits, eventLoop);
+        HttpServer observerServer =
+                new HttpServer(service, limits.withMaxConnections(Math.max(1, limits.maxConnections() / 2)), eventLoop);
+        ChannelFuture bindFuture = new ServerBootstrap()
+                .group(eventLoops)
                 .channelFactory(EpollServerDomainSocketChannel::new)
                 .childHandler(new ChannelInitializer<EpollDomainSocketChannel>() {
                     @Override
                     protected void initChannel(EpollDomainSocketChannel channel) throws IOException {
                         PeerCredentials peer = channel.peerCredentials();
                         Caller caller = users.caller(peer.uid(), peer.pid());
-                        (caller.role() == Role.OPERATE ? operators : observers).serve(channel, caller);
+                        (caller.role() == Role.OPERATE ? operatorServer : observerServer).serve(channel, caller);
                     }
                 })
-                .bind(new DomainSocketAddress(bound.toString()))
+                .bind(new DomainSocketAddress(tempPath.toString()))
                 .awaitUninterruptibly();
-        if (!binding.isSuccess()) {
+        if (!bindFuture.isSuccess()) {
             throw new IOException("The control socket " + socket + " cannot be opened: "
-                    + binding.cause().getMessage());
+                    + bindFuture.cause().getMessage());
         }
-        UnixListener opened = new UnixListener(path, binding.channel(), operators, observers);
+        UnixListener unixListener = new UnixListener(path, bindFuture.channel(), operatorServer, observerServer);
         try {
-            opened.publish(bound);
-            return opened;
+            unixListener.publish(tempPath);
+            return unixListener;
         } catch (IOException e) {
-            opened.close();
+            unixListener.close();
             throw new IOException("The control socket " + path + " cannot be created: " + e, e);
         }
     }
 
-    private static void checkPath(Path path, Path bound) throws IOException {
-        int length = bound.toString().getBytes(StandardCharsets.UTF_8).length;
-        if (length > LONGEST_ADDRESS) {
+    private static void checkPath(Path path, Path tempPath) throws IOException {
+        int length = tempPath.toString().getBytes(StandardCharsets.UTF_8).length;
+        if (length > MAX_PATH_BYTES) {
             throw new IOException("The path of the control socket is too long: " + path + " has "
-                    + (length - NEW.length()) + " bytes, and Linux allows "
-                    + (LONGEST_ADDRESS - NEW.length()) + ". Choose a shorter one.");
+                    + (length - TEMP_SUFFIX.length()) + " bytes, and Linux allows "
+                    + (MAX_PATH_BYTES - TEMP_SUFFIX.length()) + ". Choose a shorter one.");
         }
         Path directory = Objects.requireNonNull(path.getParent(), "an absolute path to a file has a parent");
         if (!Files.isDirectory(directory)) {
@@ -157,13 +158,13 @@ public final class UnixListener implements AutoCloseable {
     /**
      * Fails if another process may be using the file. Only a socket that refuses connections certainly has no listener.
      */
-    private static void refuseUnlessDead(Path path) throws IOException {
+    private static void checkNotInUse(Path path) throws IOException {
         if (!Files.exists(path, LinkOption.NOFOLLOW_LINKS)) {
             return;
         }
         // Devices and pipes refuse a connection, too, and must not be replaced.
         int mode = (Integer) Files.getAttribute(path, "unix:mode", LinkOption.NOFOLLOW_LINKS);
-        if ((mode & KIND_OF_FILE) != SOCKET) {
+        if ((mode & S_IFMT) != S_IFSOCK) {
             throw new IOException(
                     "There is something other than a socket at " + path + ". Check what it is, and move it away.");
         }
@@ -181,11 +182,11 @@ public final class UnixListener implements AutoCloseable {
     }
 
     /** Sets the group of the bound socket, then the mode that lets the group in, and then the final name. */
-    private void publish(Path bound) throws IOException {
+    private void publish(Path tempPath) throws IOException {
         try {
             GroupPrincipal group =
                     path.getFileSystem().getUserPrincipalLookupService().lookupPrincipalByGroupName(GROUP);
-            Files.getFileAttributeView(bound, PosixFileAttributeView.class).setGroup(group);
+            Files.getFileAttributeView(tempPath, PosixFileAttributeView.class).setGroup(group);
         } catch (UserPrincipalNotFoundException e) {
             log.debug("there is no group {}", GROUP);
         } catch (IOException e) {
@@ -195,12 +196,12 @@ public final class UnixListener implements AutoCloseable {
                     GROUP,
                     e.getMessage());
         }
-        Files.setPosixFilePermissions(bound, PosixFilePermissions.fromString("rw-rw----"));
-        identity = identityOf(bound);
-        Files.move(bound, path, StandardCopyOption.ATOMIC_MOVE);
+        Files.setPosixFilePermissions(tempPath, PosixFilePermissions.fromString("rw-rw----"));
+        fileKey = readFileKey(tempPath);
+        Files.move(tempPath, path, StandardCopyOption.ATOMIC_MOVE);
     }
 
-    private static @Nullable Object identityOf(Path path) throws IOException {
+    private static @Nullable Object readFileKey(Path path) throws IOException {
         return Files.readAttributes(path, BasicFileAttributes.class, LinkOption.NOFOLLOW_LINKS)
                 .fileKey();
     }
@@ -213,40 +214,38 @@ public final class UnixListener implements AutoCloseable {
     public void close() {
         listener.close().awaitUninterruptibly();
         try {
-            if (identity != null
-                    && Files.exists(path, LinkOption.NOFOLLOW_LINKS)
-                    && identity.equals(identityOf(path))) {
+            if (fileKey != null && Files.exists(path, LinkOption.NOFOLLOW_LINKS) && fileKey.equals(readFileKey(path))) {
                 Files.deleteIfExists(path);
             }
         } catch (IOException e) {
             log.warn("the control socket could not be removed; the next agent will replace it: {}", e.toString());
         }
-        observers.close();
-        operators.close();
+        observerServer.close();
+        operatorServer.close();
     }
 
     /**
      * The users of this machine.
      *
-     * @param agent the effective user id of this process
+     * @param agentUid the effective user id of this process
      * @param names user names by id, for people to read. Users of a directory service, and new ones, are missing
      */
-    record Users(int agent, Map<Integer, String> names) {
+    record LocalUsers(int agentUid, Map<Integer, String> names) {
 
         private static final Path PASSWD = Path.of("/etc/passwd");
 
-        static Users read() throws IOException {
-            int agent = ReadAccess.ownUid();
+        static LocalUsers read() throws IOException {
+            int agentUid = ReadAccess.ownUid();
             try {
-                return new Users(agent, names(Files.readAllLines(PASSWD, StandardCharsets.ISO_8859_1)));
+                return new LocalUsers(agentUid, parsePasswd(Files.readAllLines(PASSWD, StandardCharsets.ISO_8859_1)));
             } catch (IOException e) {
                 log.info("{} cannot be read, so users are shown by number only: {}", PASSWD, e.getMessage());
-                return new Users(agent, Map.of());
+                return new LocalUsers(agentUid, Map.of());
             }
         }
 
         /** Parses the lines of passwd(5). If an id has several names, the first one counts, as in the C library. */
-        static Map<Integer, String> names(List<String> passwd) {
+        static Map<Integer, String> parsePasswd(List<String> passwd) {
             Map<Integer, String> names = new HashMap<>();
             for (String line : passwd) {
                 String[] fields = line.split(":", -1);
@@ -259,7 +258,7 @@ public final class UnixListener implements AutoCloseable {
 
         Caller caller(int uid, int pid) {
             String client = "uid=" + uid + (names.containsKey(uid) ? " (" + names.get(uid) + ")" : "");
-            Role role = uid == 0 || uid == agent ? Role.OPERATE : Role.OBSERVE;
+            Role role = uid == 0 || uid == agentUid ? Role.OPERATE : Role.OBSERVE;
             return new Caller(client + " pid=" + pid, client, role);
         }
     }

@@ -33,7 +33,7 @@ final class DescribedAgentTest {
             }
             OpenApiSpec.Example example = spec.examples(route).get(0);
             String target = example.target().replace("/5f3a", "/" + id);
-            Curl.Answer response = Curl.run(
+            Curl.Result response = Curl.run(
                     agent.socket(), List.of("http://localhost" + target).toArray(String[]::new));
             spec.assertMatches(route, response);
             assertTrue(response.status() < 500 || route.contains("health"), () -> route + " " + response);

@@ -153,7 +153,7 @@ public final class FakeAgentApi
     @Override
     public LockView unlock(UnlockRequest request, Caller caller) throws ApiException {
         if (!request.operation().equals(Samples.OPERATION_ID)) {
-            throw ProblemType.CONFLICT.refusal("the disruption record is of another operation");
+            throw ProblemType.CONFLICT.toException("the disruption record is of another operation");
         }
         return Samples.LOCK;
     }
@@ -168,7 +168,7 @@ public final class FakeAgentApi
             throws ApiException {
         startCalls.add(new StartCall(request, key, caller));
         if (request.allowOutage()) {
-            throw new ApiException(ProblemType.REFUSED_BY_GATE.because(
+            throw new ApiException(ProblemType.REFUSED_BY_GATE.toProblem(
                     "Member etcd-1 (7c37f7dc10558fae) is not stopped.", List.of(Samples.FAILED_GATE)));
         }
         return Samples.operation(OperationState.RUNNING, "waits for the lock");
@@ -191,14 +191,14 @@ public final class FakeAgentApi
 
     private static OperationView findOperation(String id, OperationState state) throws ApiException {
         if (!id.equals(Samples.OPERATION_ID)) {
-            throw ProblemType.NOT_FOUND.refusal("No operation has the id " + id + '.');
+            throw ProblemType.NOT_FOUND.toException("No operation has the id " + id + '.');
         }
         return Samples.operation(state, "as asked");
     }
 
     @Override
     public Runnable followOperation(String id, Response.Subscriber<? super OperationEvent> subscriber) {
-        pastEvents.forEach(subscriber::next);
+        pastEvents.forEach(subscriber::onNext);
         CountDownLatch closed = new CountDownLatch(1);
         operationSubscriptions.add(new Subscription<>(subscriber, closed));
         return () -> {

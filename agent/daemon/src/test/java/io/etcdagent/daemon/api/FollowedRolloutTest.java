@@ -16,12 +16,12 @@ final class FollowedRolloutTest {
 
     private final Response.Subscriber<RolloutView> subscriber = new Response.Subscriber<>() {
         @Override
-        public void next(RolloutView rollout) {
+        public void onNext(RolloutView rollout) {
             events.add(rollout.id() + " " + rollout.state().wireName());
         }
 
         @Override
-        public void end() {
+        public void onComplete() {
             events.add("end");
         }
     };

@@ -5,7 +5,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import io.etcdagent.daemon.data.Output;
 import io.etcdagent.daemon.data.OutputGone;
 import io.etcdagent.daemon.http.Curl;
-import io.etcdagent.daemon.http.RunningServer;
+import io.etcdagent.daemon.http.UnixListenerFixture;
 import io.etcdagent.protocol.InspectLine;
 import io.etcdagent.protocol.InspectLine.EventKind;
 import io.etcdagent.protocol.InspectLine.EventView;
@@ -26,12 +26,12 @@ import org.junit.jupiter.api.Test;
 /** Sends the examples in the description to the server, and compares the answers with the description. */
 class OpenApiExamplesTest {
 
-    private RunningServer server;
+    private UnixListenerFixture server;
     private Thread publisherThread;
 
     @BeforeEach
     void open() throws Exception {
-        server = RunningServer.usual();
+        server = UnixListenerFixture.withDefaults();
         server.api.onQuery = OpenApiExamplesTest::writeData;
         publisherThread = new Thread(this::publishEvents, "teller");
         publisherThread.setDaemon(true);
@@ -73,12 +73,12 @@ class OpenApiExamplesTest {
             throws InterruptedException {
         FakeAgentApi.Subscription<T> subscription = subscriptions.poll(1, TimeUnit.MILLISECONDS);
         if (subscription != null) {
-            subscription.subscriber().next(item);
-            subscription.subscriber().end();
+            subscription.subscriber().onNext(item);
+            subscription.subscriber().onComplete();
         }
     }
 
-    private Curl.Answer send(OpenApiSpec.Example example) throws Exception {
+    private Curl.Result send(OpenApiSpec.Example example) throws Exception {
         List<String> arguments =
                 new ArrayList<>(List.of("http://localhost" + example.target(), "-X", example.method()));
         example.headers().forEach(header -> arguments.addAll(List.of("-H", header)));
@@ -94,7 +94,7 @@ class OpenApiExamplesTest {
         int sent = 0;
         for (String route : spec.operations().keySet()) {
             for (OpenApiSpec.Example example : spec.examples(route)) {
-                Curl.Answer response = send(example);
+                Curl.Result response = send(example);
                 assertTrue(spec.isSuccess(route, response), () -> example + " is answered " + response);
                 spec.assertMatches(route, response);
                 sent++;

@@ -130,7 +130,7 @@ public final class OpenApiSpec {
      * Fails unless the description allows this answer for the route: its status, its media type and its messages.
      * {@link OpenApiTest} compares the schemas of the messages with their records.
      */
-    void assertMatches(String route, Curl.Answer answer) {
+    void assertMatches(String route, Curl.Result answer) {
         Node responses = operation(route).get("responses");
         String status = Integer.toString(answer.status());
         Node response =
@@ -167,7 +167,7 @@ public final class OpenApiSpec {
     }
 
     /** Whether the description lists this status for the route, and not as an error. */
-    boolean isSuccess(String route, Curl.Answer response) {
+    boolean isSuccess(String route, Curl.Result response) {
         return operation(route).get("responses").has(Integer.toString(response.status()));
     }
 

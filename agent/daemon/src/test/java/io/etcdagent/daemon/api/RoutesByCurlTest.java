@@ -12,7 +12,7 @@ import io.etcdagent.daemon.data.DataReader.WatchQuery;
 import io.etcdagent.daemon.http.Curl;
 import io.etcdagent.daemon.http.ProblemType;
 import io.etcdagent.daemon.http.Role;
-import io.etcdagent.daemon.http.RunningServer;
+import io.etcdagent.daemon.http.UnixListenerFixture;
 import io.etcdagent.daemon.operation.IdempotencyKey;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.OperationKind;
@@ -38,12 +38,12 @@ class RoutesByCurlTest {
     private static final String HOST = "http://localhost";
     private static final String JSON = "Content-Type: application/json";
 
-    private RunningServer server;
+    private UnixListenerFixture server;
     private FakeAgentApi api;
 
     @BeforeEach
     void open() throws Exception {
-        server = RunningServer.usual();
+        server = UnixListenerFixture.withDefaults();
         api = server.api;
     }
 
@@ -62,7 +62,7 @@ class RoutesByCurlTest {
 
     private int healthStatus(Verdict node, Verdict cluster) throws Exception {
         api.health = Samples.health(node, cluster, false);
-        Curl.Answer response = server.curl(HOST + "/v1/health");
+        Curl.Result response = server.curl(HOST + "/v1/health");
         assertEquals(api.health, read(response, HealthReport.class));
         assertEquals("no-store", response.header("cache-control"));
         return response.status();
@@ -100,7 +100,7 @@ class RoutesByCurlTest {
     void startOperation_passesRequestAndCaller() throws Exception {
         String body = "{\"kind\":\"restart\",\"reason\":\"kernel\",\"settleSeconds\":5}";
         String[] header = {"-H", JSON, "-H", "Idempotency-Key: k-1", "-H", "Expect: 100-continue"};
-        Curl.Answer response =
+        Curl.Result response =
                 server.curl(append(header, "--expect100-timeout", "15", "-d", body, HOST + "/v1/operations"));
 
         assertEquals(202, response.status());
@@ -113,13 +113,15 @@ class RoutesByCurlTest {
         assertEquals(Optional.of("k-1"), started.key().map(IdempotencyKey::value));
         assertEquals(Role.OPERATE, started.caller().role());
         assertTrue(
-                started.caller().name().matches("uid=" + RunningServer.ownUid() + "( \\([^)]+\\))? pid=[1-9][0-9]*"),
+                started.caller()
+                        .name()
+                        .matches("uid=" + UnixListenerFixture.currentUid() + "( \\([^)]+\\))? pid=[1-9][0-9]*"),
                 started.caller().name());
     }
 
     @Test
     void startOperation_gateFails_returnsFailedGates() throws Exception {
-        Curl.Answer response =
+        Curl.Result response =
                 server.curl(HOST + "/v1/operations", "-H", JSON, "-d", "{\"kind\":\"restart\",\"allowOutage\":true}");
 
         Problem problem = assertProblem(response, ProblemType.REFUSED_BY_GATE);
@@ -175,12 +177,12 @@ class RoutesByCurlTest {
 
     @Test
     void head_returnsHeadersWithoutSubscribing() throws Exception {
-        Curl.Answer get = server.curl(HOST + "/v1/lock");
-        Curl.Answer head = server.curl("-I", HOST + "/v1/lock");
+        Curl.Result get = server.curl(HOST + "/v1/lock");
+        Curl.Result head = server.curl("-I", HOST + "/v1/lock");
         assertEquals(get.headers(), head.headers());
         assertEquals("", head.body());
 
-        Curl.Answer events = server.curl("-I", HOST + "/v1/operations/5f3a/events");
+        Curl.Result events = server.curl("-I", HOST + "/v1/operations/5f3a/events");
         assertEquals("application/x-ndjson", events.header("content-type"));
         assertTrue(api.operationSubscriptions.isEmpty());
     }
@@ -204,7 +206,7 @@ class RoutesByCurlTest {
     }
 
     private String postMalformed(String body) throws Exception {
-        Curl.Answer response = server.curl(HOST + "/v1/operations", "-H", JSON, "--data-binary", body);
+        Curl.Result response = server.curl(HOST + "/v1/operations", "-H", JSON, "--data-binary", body);
         return assertProblem(response, ProblemType.BAD_REQUEST).detail();
     }
 
@@ -214,7 +216,7 @@ class RoutesByCurlTest {
             throw new IllegalStateException("secret");
         };
 
-        Curl.Answer response = server.curl(HOST + "/v1/gates");
+        Curl.Result response = server.curl(HOST + "/v1/gates");
 
         Problem problem = assertProblem(response, ProblemType.INTERNAL_ERROR);
         assertTrue(problem.detail().matches(".*ID [0-9a-f]{8}: .*"), problem.detail());
@@ -224,7 +226,7 @@ class RoutesByCurlTest {
     @Test
     void oversizedBody_isRejectedDuringUpload() throws Exception {
         server.close();
-        server = new RunningServer(RunningServer.patient());
+        server = new UnixListenerFixture(UnixListenerFixture.longTimeouts());
         Path body = Files.createTempFile("body", ".json");
         try {
             Files.writeString(body, " ".repeat(4 * 1024 * 1024));
@@ -243,7 +245,7 @@ class RoutesByCurlTest {
         return result;
     }
 
-    private static Problem assertProblem(Curl.Answer response, ProblemType type) throws MalformedMessageException {
+    private static Problem assertProblem(Curl.Result response, ProblemType type) throws MalformedMessageException {
         assertEquals("application/problem+json", response.header("content-type"), response.body());
         Problem problem = read(response, Problem.class);
         assertEquals(type.uri(), problem.type(), problem.detail());
@@ -252,7 +254,7 @@ class RoutesByCurlTest {
         return problem;
     }
 
-    private static <T extends Record> T read(Curl.Answer response, Class<T> type) throws MalformedMessageException {
+    private static <T extends Record> T read(Curl.Result response, Class<T> type) throws MalformedMessageException {
         return Messages.read(response.body().getBytes(StandardCharsets.UTF_8), type);
     }
 }

@@ -165,7 +165,7 @@ class AgentConfigTest {
                         Level.WARNING,
                         Optional.of(new TlsListener.Settings(
                                 new InetSocketAddress("10.0.0.1", 2390),
-                                new TlsListener.Files(
+                                new TlsListener.TlsFiles(
                                         Path.of("/pki/server.pem"),
                                         Path.of("/pki/server-key.pem"),
                                         Path.of("/pki/clients.pem")),

@@ -40,7 +40,7 @@ final class AnyBytesTest {
     /** Sent by Netty before or instead of the answer to a request with the header Expect. */
     private static final Set<String> INTERIM = Set.of("100", "417");
 
-    private static final int MOST_CHANGES = 3;
+    private static final int MAX_MUTATIONS_PER_INPUT = 3;
     private static final Caller OPERATOR = new Caller("a test", Role.OPERATE);
 
     private final HttpServer server = new HttpServer(
@@ -49,34 +49,34 @@ final class AnyBytesTest {
                     Runnable::run,
                     Runnable::run,
                     Runnable::run),
-            HttpServer.Limits.ofThisMachine(),
+            HttpServer.Limits.local(),
             ImmediateEventExecutor.INSTANCE);
 
     @Test
-    void requestsThatAreWellFormedAreAllAnswered() {
-        seeds().forEach(seed -> assertEquals(1, answers(seed), () -> text(seed)));
+    void wellFormedRequests_getOneResponse() {
+        seeds().forEach(seed -> assertEquals(1, serve(seed), () -> text(seed)));
     }
 
     @Test
-    void aThousandMutationsCauseNoInternalError() {
-        mutationsCauseNoInternalError(1_000);
+    void mutatedRequests_shortRun_causeNoInternalError() {
+        sendMutations(1_000);
     }
 
     @Test
     @Tag("long")
-    void fiftyThousandMutationsCauseNoInternalError() {
-        mutationsCauseNoInternalError(50_000);
+    void mutatedRequests_longRun_causeNoInternalError() {
+        sendMutations(50_000);
     }
 
-    private void mutationsCauseNoInternalError(int mutations) {
+    private void sendMutations(int mutations) {
         List<byte[]> seeds = seeds().toList();
         Random random = new Random(20261127);
-        int answered = 0;
+        int parsed = 0;
         for (int i = 0; i < mutations; i++) {
-            answered += answers(mutated(seeds.get(i % seeds.size()), random));
+            parsed += serve(mutate(seeds.get(i % seeds.size()), random));
         }
         // Otherwise only the parser would be tested.
-        assertTrue(answered > mutations / 4, "only " + answered + " could be read");
+        assertTrue(parsed > mutations / 4, "only " + parsed + " could be read");
     }
 
     /**
@@ -93,16 +93,16 @@ final class AnyBytesTest {
      */
     @FuzzTest
     @Tag("long")
-    void anyBytesMeetNoDefect(byte[] sent) {
+    void arbitraryBytes_causeNoInternalError(byte[] input) {
         // One instance may get all inputs, and the scripted agent remembers every request.
         AnyBytesTest fresh = new AnyBytesTest();
-        fresh.answers(sent);
-        assertEquals(1, fresh.answers(request("GET", "/livez", List.of(), "").getBytes(StandardCharsets.UTF_8)));
+        fresh.serve(input);
+        assertEquals(1, fresh.serve(request("GET", "/livez", List.of(), "").getBytes(StandardCharsets.UTF_8)));
     }
 
     /** All examples in the description of the API, and requests that no sane client would send. */
     private static Stream<byte[]> seeds() {
-        Stream<String> odd = Stream.of(
+        Stream<String> unusual = Stream.of(
                 "GET /v1/operations/%2e%2e/%2f/events HTTP/1.1\r\nHost: a\r\nAccept: a/*;q=0.1, */*\r\n\r\n",
                 "GET http://a/v1/health?x=%ff#y HTTP/1.0\r\n\r\n",
                 request("GET", "/v1/keys?prefix=%2fa%ff&revision=9223372036854775807&keysOnly=true", List.of(), ""),
@@ -114,7 +114,7 @@ final class AnyBytesTest {
         Stream<String> examples = new OpenApiSpec()
                 .examples()
                 .map(example -> request(example.method(), example.target(), example.headers(), example.body()));
-        return Stream.concat(examples, odd).map(text -> text.getBytes(StandardCharsets.UTF_8));
+        return Stream.concat(examples, unusual).map(text -> text.getBytes(StandardCharsets.UTF_8));
     }
 
     private static String request(String method, String target, List<String> headers, String body) {
@@ -127,15 +127,15 @@ final class AnyBytesTest {
         return String.join("\r\n", lines) + "\r\n\r\n" + body;
     }
 
-    private static byte[] mutated(byte[] seed, Random random) {
+    private static byte[] mutate(byte[] seed, Random random) {
         byte[] bytes = seed.clone();
-        for (int i = random.nextInt(MOST_CHANGES); i >= 0; i--) {
-            int at = random.nextInt(bytes.length);
+        for (int i = random.nextInt(MAX_MUTATIONS_PER_INPUT); i >= 0; i--) {
+            int index = random.nextInt(bytes.length);
             switch (random.nextInt(8)) {
-                case 0 -> bytes[at] = (byte) random.nextInt(256);
-                case 1 -> bytes = Arrays.copyOf(bytes, Math.max(1, at));
-                case 2 -> System.arraycopy(bytes, at, bytes, random.nextInt(at + 1), bytes.length - at);
-                default -> bytes[at] ^= (byte) (1 << random.nextInt(8));
+                case 0 -> bytes[index] = (byte) random.nextInt(256);
+                case 1 -> bytes = Arrays.copyOf(bytes, Math.max(1, index));
+                case 2 -> System.arraycopy(bytes, index, bytes, random.nextInt(index + 1), bytes.length - index);
+                default -> bytes[index] ^= (byte) (1 << random.nextInt(8));
             }
         }
         return bytes;
@@ -146,47 +146,48 @@ final class AnyBytesTest {
      *
      * @return the number of requests that could be parsed and were answered
      */
-    private int answers(byte[] sent) {
-        EmbeddedChannel wire = new EmbeddedChannel();
-        List<Object> read = new ArrayList<>();
+    private int serve(byte[] input) {
+        EmbeddedChannel channel = new EmbeddedChannel();
+        List<Object> requests = new ArrayList<>();
         try {
-            server.serve(wire, OPERATOR);
-            wire.pipeline()
+            server.serve(channel, OPERATOR);
+            channel.pipeline()
                     .addBefore(
-                            wire.pipeline().context(RequestHandler.class).name(),
+                            channel.pipeline().context(RequestHandler.class).name(),
                             "counter",
                             new ChannelInboundHandlerAdapter() {
                                 @Override
                                 public void channelRead(ChannelHandlerContext ctx, Object message) {
-                                    read.add(message);
+                                    requests.add(message);
                                     ctx.fireChannelRead(message);
                                 }
                             });
             // Line by line, because a client that sends too many requests at once is disconnected without an answer.
-            for (String line : text(sent).split("(?<=\n)", -1)) {
-                if (wire.isOpen()) {
-                    wire.writeInbound(Unpooled.copiedBuffer(line, StandardCharsets.ISO_8859_1));
+            for (String line : text(input).split("(?<=\n)", -1)) {
+                if (channel.isOpen()) {
+                    channel.writeInbound(Unpooled.copiedBuffer(line, StandardCharsets.ISO_8859_1));
                 }
             }
             StringBuilder received = new StringBuilder();
-            for (ByteBuf part = wire.readOutbound(); part != null; part = wire.readOutbound()) {
-                received.append(part.toString(StandardCharsets.ISO_8859_1));
-                part.release();
+            for (ByteBuf buffer = channel.readOutbound(); buffer != null; buffer = channel.readOutbound()) {
+                received.append(buffer.toString(StandardCharsets.ISO_8859_1));
+                buffer.release();
             }
             List<String> statuses = STATUS.matcher(received)
                     .results()
                     .map(status -> status.group(1))
                     .filter(status -> !INTERIM.contains(status))
                     .toList();
-            assertEquals(read.size(), statuses.size(), () -> text(sent) + "\n is answered by " + received);
-            assertFalse(statuses.contains("500"), () -> text(sent) + "\n is answered by " + received);
-            return (int) read.stream().filter(FullHttpRequest.class::isInstance).count();
+            assertEquals(requests.size(), statuses.size(), () -> text(input) + "\n is answered by " + received);
+            assertFalse(statuses.contains("500"), () -> text(input) + "\n is answered by " + received);
+            return (int)
+                    requests.stream().filter(FullHttpRequest.class::isInstance).count();
         } finally {
-            wire.finishAndReleaseAll();
+            channel.finishAndReleaseAll();
         }
     }
 
-    private static String text(byte[] sent) {
-        return new String(sent, StandardCharsets.ISO_8859_1);
+    private static String text(byte[] input) {
+        return new String(input, StandardCharsets.ISO_8859_1);
     }
 }

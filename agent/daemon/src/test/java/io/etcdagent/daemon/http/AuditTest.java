@@ -22,104 +22,105 @@ class AuditTest {
     private final AtomicLong nanos = new AtomicLong();
 
     @AfterEach
-    void stopListening() {
+    void tearDown() {
         log.close();
     }
 
     @Test
-    void everyMutatingCallLeavesOneLineAndNoOtherDoes() throws Exception {
-        try (RunningServer running = RunningServer.usual()) {
+    void audit_logsOnlyMutatingRequests() throws Exception {
+        try (UnixListenerFixture server = UnixListenerFixture.withDefaults()) {
             String json = "Content-Type: application/json";
-            running.curl("http://localhost/v1/health");
+            server.curl("http://localhost/v1/health");
             assertEquals(List.of(), log.lines());
 
-            running.curl(OPERATIONS, "-H", json, "-d", "{\"kind\":\"restart\"}");
-            assertLast("role=operate POST /v1/operations {\"kind\":\"restart\"} -> 202 /v1/operations/5f3a");
-            running.curl(OPERATIONS, "-H", json, "-d", "{\"kind\":\"restart\",\"allowOutage\":true}");
-            assertLast("-> 409 {\"type\":\"/problems/refused-by-gate\"");
-            running.curl(OPERATIONS + "/5f3a", "-X", "DELETE");
-            assertLast("DELETE /v1/operations/5f3a  -> 200");
+            server.curl(OPERATIONS, "-H", json, "-d", "{\"kind\":\"restart\"}");
+            assertLastLineContains(
+                    "role=operate POST /v1/operations {\"kind\":\"restart\"} -> 202 /v1/operations/5f3a");
+            server.curl(OPERATIONS, "-H", json, "-d", "{\"kind\":\"restart\",\"allowOutage\":true}");
+            assertLastLineContains("-> 409 {\"type\":\"/problems/refused-by-gate\"");
+            server.curl(OPERATIONS + "/5f3a", "-X", "DELETE");
+            assertLastLineContains("DELETE /v1/operations/5f3a  -> 200");
             assertEquals(3, log.lines().size(), log.lines()::toString);
-            assertTrue(log.lines().get(0).startsWith("uid=" + RunningServer.ownUid()), log.lines()::toString);
+            assertTrue(log.lines().get(0).startsWith("uid=" + UnixListenerFixture.currentUid()), log.lines()::toString);
         }
     }
 
     @Test
-    void aDeniedCallLeavesALineThatACallerCannotForge() {
-        router().answer(new Request(
+    void audit_deniedRequest_cannotForgeLine() {
+        router().handle(new Request(
                 "DELETE",
                 "/v1/operations/5f3a",
                 Map.of(),
                 "x\nuid=0 role=operate\u001b[2J\u202e",
                 caller("uid=7", 1, Role.OBSERVE)));
 
-        assertLast("uid=7 pid=1 role=observe DELETE /v1/operations/5f3a x?uid=0 role=operate?[2J? -> 403");
+        assertLastLineContains("uid=7 pid=1 role=observe DELETE /v1/operations/5f3a x?uid=0 role=operate?[2J? -> 403");
         assertEquals(1, log.lines().size());
         assertFalse(log.lines().get(0).contains("\n"));
     }
 
     @Test
-    void controlCharactersInTheAnswerAreReplacedToo() {
-        router().answer(deletes("/v1/operations/x%C2%9B2J%E2%80%AE", caller("uid=7", 1, Role.OPERATE)));
+    void audit_controlCharactersInResponse_areReplaced() {
+        router().handle(delete("/v1/operations/x%C2%9B2J%E2%80%AE", caller("uid=7", 1, Role.OPERATE)));
 
         assertFalse(log.lines().get(0).contains("\u009b"), log.lines().get(0));
         assertFalse(log.lines().get(0).contains("\u202e"), log.lines().get(0));
     }
 
     @Test
-    void everyReadOfDataLeavesALineEvenIfItIsDenied() {
+    void audit_dataRead_isLoggedEvenIfDenied() {
         Router router = router();
 
-        router.answer(reads(caller("uid=7", 1, Role.OBSERVE)));
-        assertLast("uid=7 pid=1 role=observe GET /v1/keys?prefix=x  -> 403");
+        router.handle(getKeys(caller("uid=7", 1, Role.OBSERVE)));
+        assertLastLineContains("uid=7 pid=1 role=observe GET /v1/keys?prefix=x  -> 403");
 
-        router.answer(reads(caller("uid=7", 1, Role.INSPECT)));
-        assertLast("uid=7 pid=1 role=inspect GET /v1/keys?prefix=x -> reads data");
+        router.handle(getKeys(caller("uid=7", 1, Role.INSPECT)));
+        assertLastLineContains("uid=7 pid=1 role=inspect GET /v1/keys?prefix=x -> reads data");
         assertEquals(2, log.lines().size(), log.lines()::toString);
     }
 
     @Test
-    void aFloodOfDeniedCallsFillsNoLogAndHidesNobodyWhoWasDenied() {
+    void audit_floodOfDenials_isRateLimitedPerClient() {
         Router router = router();
         for (int i = 0; i < 1000; i++) {
-            router.answer(reads(caller("uid=7", i, Role.OBSERVE)));
+            router.handle(getKeys(caller("uid=7", i, Role.OBSERVE)));
         }
-        router.answer(reads(caller("uid=8", 1, Role.OBSERVE)));
+        router.handle(getKeys(caller("uid=8", 1, Role.OBSERVE)));
 
         assertEquals(62, log.lines().size(), log.lines()::toString);
         assertEquals(
                 "uid=7 role=observe -> more of this is not logged for up to a minute",
                 log.lines().get(60));
-        assertLast("uid=8 pid=1 role=observe GET /v1/keys?prefix=x  -> 403");
+        assertLastLineContains("uid=8 pid=1 role=observe GET /v1/keys?prefix=x  -> 403");
 
         nanos.addAndGet(TimeUnit.MINUTES.toNanos(1));
-        router.answer(reads(caller("uid=7", 5, Role.OBSERVE)));
-        assertLast("uid=7 pid=5 role=observe GET /v1/keys?prefix=x  -> 403");
+        router.handle(getKeys(caller("uid=7", 5, Role.OBSERVE)));
+        assertLastLineContains("uid=7 pid=5 role=observe GET /v1/keys?prefix=x  -> 403");
     }
 
     @Test
-    void manyDifferentClientsCannotFillTheLogEither() {
+    void audit_manyClients_shareOverflowLimit() {
         Router router = router();
         for (int i = 0; i < 1000; i++) {
-            router.answer(reads(caller("uid=" + i, 1, Role.OBSERVE)));
+            router.handle(getKeys(caller("uid=" + i, 1, Role.OBSERVE)));
         }
         assertEquals(64 + 60 + 1, log.lines().size());
     }
 
     @Test
-    void everyCallOfAnOperatorIsLogged() {
+    void audit_operator_isNeverRateLimited() {
         Router router = router();
         for (int i = 0; i < 1000; i++) {
-            router.answer(deletes("/v1/operations/5f3a", caller("uid=0", i, Role.OPERATE)));
+            router.handle(delete("/v1/operations/5f3a", caller("uid=0", i, Role.OPERATE)));
         }
         assertEquals(1000, log.lines().size());
     }
 
     @Test
-    void unreadableRequestsCannotFillTheLog() {
+    void audit_malformedRequests_areRateLimited() {
         Router router = router();
         for (int i = 0; i < 1000; i++) {
-            router.unreadable(caller("uid=0", i, Role.OPERATE), ProblemType.BODY_TOO_LARGE.because("no"));
+            router.malformed(caller("uid=0", i, Role.OPERATE), ProblemType.BODY_TOO_LARGE.toProblem("no"));
         }
         assertEquals(61, log.lines().size());
         assertEquals(
@@ -132,11 +133,11 @@ class AuditTest {
         return new Router(new FakeAgentApi().routes(), "try sudo", new AuditLog(nanos::get));
     }
 
-    private static Request reads(Caller caller) {
+    private static Request getKeys(Caller caller) {
         return new Request("GET", "/v1/keys?prefix=x", Map.of(), "", caller);
     }
 
-    private static Request deletes(String target, Caller caller) {
+    private static Request delete(String target, Caller caller) {
         return new Request("DELETE", target, Map.of(), "", caller);
     }
 
@@ -144,8 +145,8 @@ class AuditTest {
         return new Caller(client + " pid=" + pid, client, role);
     }
 
-    private void assertLast(String part) {
+    private void assertLastLineContains(String expected) {
         String last = log.lines().get(log.lines().size() - 1);
-        assertTrue(last.contains(part), last);
+        assertTrue(last.contains(expected), last);
     }
 }

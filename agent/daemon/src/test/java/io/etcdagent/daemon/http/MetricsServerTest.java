@@ -25,17 +25,17 @@ import org.junit.jupiter.api.Test;
 /** Tests the port for metrics without TLS, as any user of the host can use it. */
 class MetricsServerTest {
 
-    private static final int PATIENCE_MILLIS = 60_000;
+    private static final int TIMEOUT_MILLIS = 60_000;
 
-    private final EventLoopGroup loops = new MultiThreadIoEventLoopGroup(1, EpollIoHandler.newFactory());
-    private final ThreadPoolExecutor workers = HttpServer.workers(2, 64, "worker");
+    private final EventLoopGroup eventLoops = new MultiThreadIoEventLoopGroup(1, EpollIoHandler.newFactory());
+    private final ThreadPoolExecutor workers = HttpServer.newWorkerPool(2, 64, "worker");
     private final LoopbackListener server = open(0).orElseThrow();
 
     private Optional<LoopbackListener> open(int port) {
         return LoopbackListener.open(
                 new InetSocketAddress(InetAddress.getLoopbackAddress(), port),
                 AgentRoutes.metrics(() -> Samples.METRICS),
-                loops,
+                eventLoops,
                 workers);
     }
 
@@ -43,12 +43,12 @@ class MetricsServerTest {
     void close() {
         server.close();
         workers.shutdownNow();
-        loops.shutdownGracefully(0, 5, TimeUnit.SECONDS).awaitUninterruptibly();
+        eventLoops.shutdownGracefully(0, 5, TimeUnit.SECONDS).awaitUninterruptibly();
     }
 
     @Test
-    void prometheusGetsThePage() throws IOException {
-        Curl.Answer answer = ask(
+    void metrics_prometheusHeaders_returnsTextFormat() throws IOException {
+        Curl.Result response = send(
                 "GET",
                 Routes.METRICS,
                 "localhost",
@@ -56,29 +56,29 @@ class MetricsServerTest {
                 "Accept-Encoding: gzip",
                 "X-Prometheus-Scrape-Timeout-Seconds: 10");
 
-        assertEquals(200, answer.status());
-        assertEquals(Samples.METRICS, answer.body());
-        assertEquals("text/plain; version=0.0.4; charset=utf-8", answer.header("content-type"));
+        assertEquals(200, response.status());
+        assertEquals(Samples.METRICS, response.body());
+        assertEquals("text/plain; version=0.0.4; charset=utf-8", response.header("content-type"));
     }
 
     @Test
-    void nothingElseIsThereAndNothingCanBeDone() throws IOException {
-        assertEquals(404, ask("GET", Routes.HEALTH, "localhost").status());
-        assertEquals(404, ask("POST", Routes.OPERATIONS, "localhost").status());
-        assertEquals(405, ask("POST", Routes.METRICS, "localhost").status());
+    void otherRoutes_areNotServed() throws IOException {
+        assertEquals(404, send("GET", Routes.HEALTH, "localhost").status());
+        assertEquals(404, send("POST", Routes.OPERATIONS, "localhost").status());
+        assertEquals(405, send("POST", Routes.METRICS, "localhost").status());
     }
 
     @Test
-    void aPortThatIsTakenIsNoFailure() {
+    void open_portInUse_returnsEmpty() {
         assertEquals(Optional.empty(), open(server.address().getPort()));
     }
 
     /** The rejected names are those that a browser sends if DNS gives the host of a web page a loopback address. */
     @Test
-    void onlyWhoeverNamesThisMachineIsServed() throws IOException {
+    void metrics_nonLocalHostHeader_isRejected() throws IOException {
         for (String host : List.of(
                 "localhost", "LOCALHOST:9090", "127.0.0.1", "127.8.9.10:1", "[::1]:9090", "[0:0:0:0:0:0:0:1]")) {
-            assertEquals(200, ask("GET", Routes.METRICS, host).status(), host);
+            assertEquals(200, send("GET", Routes.METRICS, host).status(), host);
         }
         for (String host : List.of(
                 "rebound.example",
@@ -91,26 +91,26 @@ class MetricsServerTest {
                 "localhost:x",
                 "localhost@rebound.example",
                 "")) {
-            Curl.Answer answer = ask("GET", Routes.METRICS, host);
-            assertEquals(421, answer.status(), host);
-            assertTrue(answer.body().contains(ProblemType.MISDIRECTED.uri()), answer.body());
+            Curl.Result response = send("GET", Routes.METRICS, host);
+            assertEquals(421, response.status(), host);
+            assertTrue(response.body().contains(ProblemType.MISDIRECTED.uri()), response.body());
         }
     }
 
-    private Curl.Answer ask(String method, String path, String host, String... headers) throws IOException {
+    private Curl.Result send(String method, String path, String host, String... headers) throws IOException {
         List<String> lines = new ArrayList<>(List.of(method + " " + path + " HTTP/1.1", "Host: " + host));
         lines.addAll(List.of(headers));
         lines.addAll(List.of("Connection: close", "", ""));
         try (Socket socket = connect()) {
             socket.getOutputStream().write(String.join("\r\n", lines).getBytes(StandardCharsets.US_ASCII));
-            return Curl.Answer.parse(new String(socket.getInputStream().readAllBytes(), StandardCharsets.UTF_8));
+            return Curl.Result.parse(new String(socket.getInputStream().readAllBytes(), StandardCharsets.UTF_8));
         }
     }
 
     private Socket connect() throws IOException {
         Socket socket = new Socket();
-        socket.connect(server.address(), PATIENCE_MILLIS);
-        socket.setSoTimeout(PATIENCE_MILLIS);
+        socket.connect(server.address(), TIMEOUT_MILLIS);
+        socket.setSoTimeout(TIMEOUT_MILLIS);
         return socket;
     }
 }

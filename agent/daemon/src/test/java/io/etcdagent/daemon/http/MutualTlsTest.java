@@ -26,51 +26,51 @@ class MutualTlsTest {
     private Path directory;
 
     private final LoggedLines audit = LoggedLines.of("audit");
-    private RunningRemote running;
+    private TlsListenerFixture server;
 
     @BeforeEach
     void open() throws Exception {
-        running = RunningRemote.in(directory);
+        server = TlsListenerFixture.start(directory);
     }
 
     @AfterEach
     void close() throws Exception {
-        running.close();
+        server.close();
         audit.close();
     }
 
     @ParameterizedTest
     @ValueSource(strings = {"TLSv1.2", "TLSv1.3"})
-    void onlyAValidClientCertificateIsAccepted(String protocol) throws Exception {
-        TestCertificates ours = running.authority;
-        TestCertificates others = TestCertificates.create(directory.resolve("other"));
+    void handshake_requiresValidClientCertificate(String protocol) throws Exception {
+        TestCertificates trustedCa = server.authority;
+        TestCertificates untrustedCa = TestCertificates.create(directory.resolve("other"));
 
-        String served = running.ask(running.by(running.operator()), protocol);
-        assertTrue(served.startsWith("HTTP/1.1 200 "), served);
+        String response = server.probe(server.sslContext(server.operator()), protocol);
+        assertTrue(response.startsWith("HTTP/1.1 200 "), response);
 
-        assertRefused("none", TlsClient.context(Optional.empty(), ours.ca()), protocol);
-        assertRefused("of another authority", running.by(others.issue("operator", NAMES)), protocol);
-        assertRefused("expired", running.by(ours.issueExpired("expired", NAMES)), protocol);
-        assertRefused("not yet valid", running.by(ours.issueNotYetValid("early", NAMES)), protocol);
-        assertRefused("for servers only", running.by(ours.issueForServers("for-servers", NAMES)), protocol);
+        assertRefused("none", TlsClient.context(Optional.empty(), trustedCa.ca()), protocol);
+        assertRefused("of another authority", server.sslContext(untrustedCa.issue("operator", NAMES)), protocol);
+        assertRefused("expired", server.sslContext(trustedCa.issueExpired("expired", NAMES)), protocol);
+        assertRefused("not yet valid", server.sslContext(trustedCa.issueNotYetValid("early", NAMES)), protocol);
+        assertRefused("for servers only", server.sslContext(trustedCa.issueForServers("for-servers", NAMES)), protocol);
     }
 
     private void assertRefused(String certificate, SSLContext context, String protocol) {
-        String answer = running.ask(context, protocol);
-        assertTrue(answer.startsWith("refused: ") && !answer.contains("HTTP/"), certificate + ": " + answer);
+        String response = server.probe(context, protocol);
+        assertTrue(response.startsWith("refused: ") && !response.contains("HTTP/"), certificate + ": " + response);
     }
 
     @Test
-    void clientWithoutARoleIsRefusedWithTheRemedyAndCannotForgeAnAuditLine() throws Exception {
-        Issued odd = running.authority.issueTo(
+    void request_noRole_isForbiddenAndCannotForgeAuditLine() throws Exception {
+        Issued forged = server.authority.issueTo(
                 "/CN=x\" (cn:operator) from 10.0.0.1:1\u2028role=operate", "odd", List.of("DNS:odd.example"));
 
-        String answer = running.connect(running.by(odd))
+        String response = server.connect(server.sslContext(forged))
                 .send(TlsClient.get("/v1/health"))
                 .readUntil("}");
 
-        assertTrue(answer.startsWith("HTTP/1.1 403 "), answer);
-        assertTrue(answer.contains("have none. ETCD_AGENT_REMOTE_OBSERVE"), answer);
+        assertTrue(response.startsWith("HTTP/1.1 403 "), response);
+        assertTrue(response.contains("have none. ETCD_AGENT_REMOTE_OBSERVE"), response);
         assertEquals(1, audit.lines().size(), audit.lines()::toString);
         String line = audit.lines().get(0);
         assertTrue(line.startsWith("certificate \"x\\\" (cn:operator) from "), line);
@@ -78,14 +78,14 @@ class MutualTlsTest {
     }
 
     @Test
-    void whoStartsAnOperationIsKnownByItsCertificate() throws Exception {
+    void startOperation_identifiesCallerByCertificate() throws Exception {
         String body = "{\"kind\":\"restart\"}";
-        String answer = running.connect(running.by(running.operator()))
+        String response = server.connect(server.sslContext(server.operator()))
                 .send("POST /v1/operations HTTP/1.1\r\nHost: localhost\r\n"
                         + "Content-Type: application/json\r\nContent-Length: " + body.length() + "\r\n\r\n" + body)
                 .readUntil("\r\n\r\n");
-        assertTrue(answer.startsWith("HTTP/1.1 202 "), answer);
-        Caller caller = running.api.startCalls.remove().caller();
+        assertTrue(response.startsWith("HTTP/1.1 202 "), response);
+        Caller caller = server.api.startCalls.remove().caller();
         assertEquals(Role.OPERATE, caller.role());
         assertTrue(
                 caller.name().matches("certificate \"operator\" \\(cn:operator\\) from 127\\.[0-9.]+:[0-9]+"),

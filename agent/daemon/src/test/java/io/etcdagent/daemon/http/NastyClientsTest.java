@@ -27,31 +27,31 @@ import org.junit.jupiter.api.Test;
 /** Tests misbehaving clients. */
 class NastyClientsTest {
 
-    private static final String LINE = "GET /livez HTTP/1.1\r\n";
-    private static final String HOST = LINE + "Host: localhost\r\n";
+    private static final String REQUEST_LINE = "GET /livez HTTP/1.1\r\n";
+    private static final String REQUEST_WITH_HOST = REQUEST_LINE + "Host: localhost\r\n";
 
-    private final CountDownLatch hold = new CountDownLatch(1);
-    private RunningServer running;
+    private final CountDownLatch release = new CountDownLatch(1);
+    private UnixListenerFixture server;
 
     @BeforeEach
     void open() throws Exception {
-        running = new RunningServer(RunningServer.patient());
+        server = new UnixListenerFixture(UnixListenerFixture.longTimeouts());
     }
 
     @AfterEach
     void close() throws Exception {
-        hold.countDown();
-        running.close();
+        release.countDown();
+        server.close();
     }
 
     private void reopen(HttpServer.Limits limits) throws Exception {
-        running.close();
-        running = new RunningServer(limits);
+        server.close();
+        server = new UnixListenerFixture(limits);
     }
 
     @Test
-    void whatCannotBeReadGetsOneAnswerAndTheConnectionIsClosed() throws Exception {
-        assertRefused(
+    void malformedRequest_getsOneResponseAndIsClosed() throws Exception {
+        assertRejected(
                 "hello\r\n",
                 "\u0016\u0003\u0001\u0002\u0000\u0001\u0000\u0001\u00fc\u0003\u0003\r\n",
                 "GET\r\n",
@@ -60,156 +60,157 @@ class NastyClientsTest {
                 "GET /v1/lock HTTP/1.1\nHost: localhost\n\n",
                 "G\u0000T /v1/health HTTP/1.1\r\n",
                 "GET /v1/health HTTP/one\r\n",
-                LINE + "Host: a\r\nHost: b\r\n\r\n",
-                LINE + "Accept: */*\r\n\r\n",
-                HOST + "no colon\r\n\r\n",
-                HOST + "X : y\r\n\r\n",
-                HOST + "Content-Length: 1\r\nContent-Length: 2\r\n\r\n",
-                HOST + "Content-Length: -1\r\n\r\n",
-                HOST + "Content-Length: 3\r\nTransfer-Encoding: chunked\r\n\r\n",
+                REQUEST_LINE + "Host: a\r\nHost: b\r\n\r\n",
+                REQUEST_LINE + "Accept: */*\r\n\r\n",
+                REQUEST_WITH_HOST + "no colon\r\n\r\n",
+                REQUEST_WITH_HOST + "X : y\r\n\r\n",
+                REQUEST_WITH_HOST + "Content-Length: 1\r\nContent-Length: 2\r\n\r\n",
+                REQUEST_WITH_HOST + "Content-Length: -1\r\n\r\n",
+                REQUEST_WITH_HOST + "Content-Length: 3\r\nTransfer-Encoding: chunked\r\n\r\n",
                 "POST /v1/operations HTTP/1.1\r\nHost: localhost\r\nTransfer-Encoding: chunked\r\n\r\nxyz\r\n",
                 "GET /" + "a".repeat(9000),
-                HOST + "X: " + "a".repeat(9000),
-                HOST + "X: y\r\n".repeat(3000),
+                REQUEST_WITH_HOST + "X: " + "a".repeat(9000),
+                REQUEST_WITH_HOST + "X: y\r\n".repeat(3000),
                 "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n");
     }
 
     /** Sends each text, followed by a valid request, which must not be answered. */
-    private void assertRefused(String... sent) throws Exception {
-        for (String bytes : sent) {
-            String all = running.connect().send(bytes + RawClient.get("/livez")).readToEnd();
-            assertEquals(1, answers(all), () -> bytes + " was answered: " + all);
-            assertTrue(all.startsWith("HTTP/1.1 400 "), () -> bytes + " was answered: " + all);
-            assertTrue(all.contains("application/problem+json"), all);
+    private void assertRejected(String... inputs) throws Exception {
+        for (String input : inputs) {
+            String received =
+                    server.connect().send(input + RawClient.get("/livez")).readToEnd();
+            assertEquals(1, countResponses(received), () -> input + " was answered: " + received);
+            assertTrue(received.startsWith("HTTP/1.1 400 "), () -> input + " was answered: " + received);
+            assertTrue(received.contains("application/problem+json"), received);
         }
     }
 
     /** All clients wait at the same time, because each of them takes as long. */
     @Test
-    void whoeverTakesTooLongIsCutOff() throws Exception {
-        reopen(RunningServer.impatient());
+    void slowClients_areDisconnected() throws Exception {
+        reopen(UnixListenerFixture.shortTimeouts());
         AtomicLong written = new AtomicLong();
-        CompletableFuture<String> end = new CompletableFuture<>();
-        running.api.onQuery = output -> {
-            byte[] much = new byte[32 * 1024];
+        CompletableFuture<String> disconnectReason = new CompletableFuture<>();
+        server.api.onQuery = output -> {
+            byte[] chunk = new byte[32 * 1024];
             try {
                 while (true) {
-                    output.write(much, 0, much.length);
-                    written.addAndGet(much.length);
+                    output.write(chunk, 0, chunk.length);
+                    written.addAndGet(chunk.length);
                 }
             } catch (OutputGone e) {
-                end.complete(String.valueOf(e.getMessage()));
+                disconnectReason.complete(String.valueOf(e.getMessage()));
                 throw e;
             }
         };
-        RawClient silent = running.connect();
-        RawClient served = running.connect().send(RawClient.get("/livez"));
-        RawClient notReading = running.connect().send(RawClient.get("/v1/keys"));
-        RawClient half = running.connect().send("GET /livez HTTP/1.1\r\nHost: loc");
-        RawClient dripping = running.connect().send("GET /livez HTTP/1.1\r\nX: ");
+        RawClient silent = server.connect();
+        RawClient keepAlive = server.connect().send(RawClient.get("/livez"));
+        RawClient notReading = server.connect().send(RawClient.get("/v1/keys"));
+        RawClient incomplete = server.connect().send("GET /livez HTTP/1.1\r\nHost: loc");
+        RawClient slowSender = server.connect().send("GET /livez HTTP/1.1\r\nX: ");
 
         // Check this one first, while the others wait. It sends a byte every few milliseconds until it is disconnected.
-        assertTrue(dripping.isDisconnectedWhileNotReading(), "a request that is dripped is still waited for");
+        assertTrue(slowSender.isDisconnectedWhileNotReading(), "a request that is dripped is still waited for");
         assertEquals("", silent.readToEnd());
-        assertEquals("", half.readToEnd());
-        String answer = served.readToEnd();
-        assertTrue(answer.startsWith("HTTP/1.1 200 ") && answer.endsWith("ok\n"), answer);
-        String why = end.get(60, TimeUnit.SECONDS);
-        assertTrue(why.contains("has read nothing for too long"), why);
+        assertEquals("", incomplete.readToEnd());
+        String response = keepAlive.readToEnd();
+        assertTrue(response.startsWith("HTTP/1.1 200 ") && response.endsWith("ok\n"), response);
+        String reason = disconnectReason.get(60, TimeUnit.SECONDS);
+        assertTrue(reason.contains("has read nothing for too long"), reason);
         assertTrue(written.get() < 2 << 20, written + " bytes were taken for nobody");
         notReading.readToEnd();
     }
 
     @Test
-    void pipelinedRequestsAreAnsweredInTheirOrder() throws Exception {
-        String all = running.connect()
+    void pipelinedRequests_areHandledInOrder() throws Exception {
+        String received = server.connect()
                 .send(RawClient.get("/v1/lock") + RawClient.get("/nowhere") + RawClient.get("/livez") + "junk\r\n")
                 .readToEnd();
         assertTrue(
                 Pattern.compile("HTTP/1.1 200 .*HTTP/1.1 404 .*HTTP/1.1 200 .*ok\nHTTP/1.1 400 .*", Pattern.DOTALL)
-                        .matcher(all)
+                        .matcher(received)
                         .matches(),
-                all);
-        assertEquals(4, answers(all), all);
+                received);
+        assertEquals(4, countResponses(received), received);
     }
 
     @Test
-    void aClientThatPipelinesWithoutEndIsDisconnected() throws Exception {
-        running.api.onGates = () -> RunningServer.await(hold);
-        String all =
-                running.connect().send(RawClient.get("/v1/gates").repeat(100)).readToEnd();
-        assertEquals(0, answers(all), all);
+    void pipelining_beyondLimit_disconnectsClient() throws Exception {
+        server.api.onGates = () -> UnixListenerFixture.await(release);
+        String received =
+                server.connect().send(RawClient.get("/v1/gates").repeat(100)).readToEnd();
+        assertEquals(0, countResponses(received), received);
     }
 
     @Test
-    void nothingMoreIsReadWhileARequestIsAnswered() throws Exception {
-        CountDownLatch working = new CountDownLatch(1);
-        running.api.onGates = () -> {
-            working.countDown();
-            RunningServer.await(hold);
+    void requestInFlight_suspendsReading() throws Exception {
+        CountDownLatch started = new CountDownLatch(1);
+        server.api.onGates = () -> {
+            started.countDown();
+            UnixListenerFixture.await(release);
         };
-        RawClient client = running.connect().send(RawClient.get("/v1/gates"));
-        assertTrue(working.await(60, TimeUnit.SECONDS));
-        long most = 8L * 1024 * 1024;
-        long sent = client.sendUntilNobodyReads("x".repeat(8 * 1024), most);
-        assertTrue(sent < most, sent + " bytes were read");
+        RawClient client = server.connect().send(RawClient.get("/v1/gates"));
+        assertTrue(started.await(60, TimeUnit.SECONDS));
+        long maxBytes = 8L * 1024 * 1024;
+        long sent = client.sendUntilBlocked("x".repeat(8 * 1024), maxBytes);
+        assertTrue(sent < maxBytes, sent + " bytes were read");
     }
 
     @Test
-    void whileAllConnectionsAreAtWorkOneMoreIsClosedAndTheyGoOn() throws Exception {
+    void connectionLimit_allBusy_rejectsNewConnection() throws Exception {
         List<RawClient> clients = new ArrayList<>();
-        for (int i = 0; i < RunningServer.CONNECTIONS; i++) {
-            clients.add(running.connect());
+        for (int i = 0; i < UnixListenerFixture.CONNECTIONS; i++) {
+            clients.add(server.connect());
             clients.get(i).send(RawClient.get("/v1/operations/5f3a/events")).readUntil("\r\n\r\n");
         }
 
-        assertEquals("", running.connect().readToEnd());
-        running.api.operationSubscriptions.take().subscriber().next(Samples.event(1, "still here"));
+        assertEquals("", server.connect().readToEnd());
+        server.api.operationSubscriptions.take().subscriber().onNext(Samples.event(1, "still here"));
         clients.get(0).readUntil("still here");
     }
 
     @Test
-    void theConnectionThatWaitedLongestForARequestMakesRoomForAnother() throws Exception {
+    void connectionLimit_evictsLongestIdleConnection() throws Exception {
         List<RawClient> clients = new ArrayList<>();
-        for (int i = 0; i < RunningServer.CONNECTIONS; i++) {
-            clients.add(running.connect());
+        for (int i = 0; i < UnixListenerFixture.CONNECTIONS; i++) {
+            clients.add(server.connect());
             clients.get(i).send(RawClient.get("/livez")).readUntil("ok\n");
         }
         clients.get(0).send(RawClient.get("/v1/lock")).readUntil("queue");
         // An incomplete request does not keep its connection either, however slowly the rest of it comes.
         clients.get(1).send("GET /livez HTTP/1.1\r\nX: ");
 
-        assertEquals(200, running.curl("http://localhost/livez").status());
+        assertEquals(200, server.curl("http://localhost/livez").status());
         assertTrue(clients.get(1).readToEnd().endsWith("ok\n"));
         clients.get(0).send(RawClient.get("/v1/members")).readUntil("members");
     }
 
     @Test
-    void requestsBeyondTheQueueAreRefusedAtOnceAndTheOthersAreAnswered() throws Exception {
-        reopen(HttpServer.Limits.ofThisMachine());
-        CountDownLatch working = new CountDownLatch(RunningServer.WORKERS);
-        running.api.onGates = () -> {
-            working.countDown();
-            RunningServer.await(hold);
+    void workerQueue_full_rejectsOnlyExcessRequests() throws Exception {
+        reopen(HttpServer.Limits.local());
+        CountDownLatch started = new CountDownLatch(UnixListenerFixture.WORKERS);
+        server.api.onGates = () -> {
+            started.countDown();
+            UnixListenerFixture.await(release);
         };
         List<RawClient> clients = new ArrayList<>();
-        for (int i = 0; i < RunningServer.WORKERS; i++) {
-            clients.add(running.connect().send(RawClient.get("/v1/gates")));
+        for (int i = 0; i < UnixListenerFixture.WORKERS; i++) {
+            clients.add(server.connect().send(RawClient.get("/v1/gates")));
         }
-        assertTrue(working.await(60, TimeUnit.SECONDS));
-        for (int i = 0; i < RunningServer.QUEUE + 1; i++) {
-            running.connect().send(RawClient.get("/v1/gates"));
+        assertTrue(started.await(60, TimeUnit.SECONDS));
+        for (int i = 0; i < UnixListenerFixture.QUEUE_SIZE + 1; i++) {
+            server.connect().send(RawClient.get("/v1/gates"));
         }
-        Curl.Answer answer = running.curl("http://localhost/livez");
-        assertEquals(503, answer.status());
-        assertTrue(answer.body().contains(ProblemType.BUSY.uri()), answer.body());
-        hold.countDown();
+        Curl.Result response = server.curl("http://localhost/livez");
+        assertEquals(503, response.status());
+        assertTrue(response.body().contains(ProblemType.BUSY.uri()), response.body());
+        release.countDown();
         for (RawClient client : clients) {
             assertTrue(client.readUntil("\r\n\r\n").startsWith("HTTP/1.1 200 "));
         }
     }
 
-    private static int answers(String received) {
+    private static int countResponses(String received) {
         return (int) Pattern.compile("HTTP/1.1 [0-9]{3} ")
                 .matcher(received)
                 .results()
@@ -218,10 +219,10 @@ class NastyClientsTest {
 
     /** With many such parts on a few connections, a client could otherwise use up the heap. */
     @Test
-    void aPartOfABodyDoesNotKeepWhatWasReceivedWithIt() {
+    void bodyAggregator_releasesReceiveBuffer() {
         EmbeddedChannel channel = new EmbeddedChannel(
                 new HttpServerCodec(new HttpDecoderConfig().setMaxInitialLineLength(9000)),
-                new RequestHandler.BodyCollector());
+                new RequestHandler.BodyAggregator());
         ByteBuf received = Unpooled.copiedBuffer(
                 "POST / HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n1;" + "a".repeat(8000) + "\r\nx\r\n", US_ASCII);
 

@@ -15,7 +15,7 @@ import java.time.Duration;
 /** A client that sends exactly the bytes that a test wants. Every wait has a deadline. */
 public final class RawClient implements Closeable {
 
-    private static final Duration PATIENCE = Duration.ofSeconds(60);
+    private static final Duration TIMEOUT = Duration.ofSeconds(60);
 
     private final SocketChannel channel;
     private final Selector selector;
@@ -40,7 +40,7 @@ public final class RawClient implements Closeable {
 
     public RawClient send(String bytes) throws IOException {
         ByteBuffer buffer = ByteBuffer.wrap(bytes.getBytes(StandardCharsets.ISO_8859_1));
-        long deadline = System.nanoTime() + PATIENCE.toNanos();
+        long deadline = System.nanoTime() + TIMEOUT.toNanos();
         while (buffer.hasRemaining()) {
             channel.write(buffer);
             if (System.nanoTime() - deadline > 0) {
@@ -51,12 +51,12 @@ public final class RawClient implements Closeable {
     }
 
     /** The number of bytes that could be sent before nobody read more for half a second, or the maximum was reached. */
-    public long sendUntilNobodyReads(String piece, long most) throws IOException {
-        byte[] bytes = piece.getBytes(StandardCharsets.ISO_8859_1);
+    public long sendUntilBlocked(String chunk, long maxBytes) throws IOException {
+        byte[] bytes = chunk.getBytes(StandardCharsets.ISO_8859_1);
         long sent = 0;
         try (Selector writable = Selector.open()) {
             channel.register(writable, SelectionKey.OP_WRITE);
-            while (sent < most && writable.select(500) > 0) {
+            while (sent < maxBytes && writable.select(500) > 0) {
                 writable.selectedKeys().clear();
                 sent += channel.write(ByteBuffer.wrap(bytes));
             }
@@ -69,10 +69,10 @@ public final class RawClient implements Closeable {
      * bytes.
      */
     public boolean isDisconnectedWhileNotReading() throws IOException {
-        long deadline = System.nanoTime() + PATIENCE.toNanos();
-        try (Selector never = Selector.open()) {
+        long deadline = System.nanoTime() + TIMEOUT.toNanos();
+        try (Selector sleeper = Selector.open()) {
             while (System.nanoTime() - deadline < 0) {
-                never.select(20);
+                sleeper.select(20);
                 channel.write(ByteBuffer.wrap(new byte[] {'x'}));
             }
             return false;
@@ -101,7 +101,7 @@ public final class RawClient implements Closeable {
     }
 
     private boolean readSome() throws IOException {
-        if (selector.select(PATIENCE.toMillis()) == 0) {
+        if (selector.select(TIMEOUT.toMillis()) == 0) {
             throw new IOException("nothing more came, after: " + received);
         }
         selector.selectedKeys().clear();

@@ -24,39 +24,39 @@ import org.junit.jupiter.params.provider.ValueSource;
 /** Tests what is logged about rejected clients, and that they cannot fill the log. */
 class RejectionLogTest {
 
-    private static final int MANY = 6;
+    private static final int SCAN_ATTEMPTS = 6;
 
     @TempDir
     private Path directory;
 
     private final LoggedLines log = LoggedLines.of(HttpServer.class.getName());
-    private RunningRemote running;
+    private TlsListenerFixture server;
 
     @BeforeEach
     void open() throws IOException {
-        running = RunningRemote.in(directory);
+        server = TlsListenerFixture.start(directory);
     }
 
     @AfterEach
     void close() throws IOException {
-        running.close();
+        server.close();
         log.close();
     }
 
     @ParameterizedTest
     @ValueSource(strings = {"TLSv1.2", "TLSv1.3"})
-    void portScanDoesNotHideOtherRejectedClients(String protocol) throws Exception {
-        SSLContext nobody = TlsClient.context(Optional.empty(), running.authority.ca());
-        SSLContext stranger =
-                running.by(TestCertificates.create(directory.resolve("other")).issue("operator", List.of("DNS:x")));
+    void rejectionLog_portScan_doesNotHideOtherClients(String protocol) throws Exception {
+        SSLContext noCertificate = TlsClient.context(Optional.empty(), server.authority.ca());
+        SSLContext untrusted = server.sslContext(
+                TestCertificates.create(directory.resolve("other")).issue("operator", List.of("DNS:x")));
 
-        for (int i = 0; i < MANY; i++) {
+        for (int i = 0; i < SCAN_ATTEMPTS; i++) {
             scan();
         }
         awaitLines(3);
-        refused(nobody, protocol);
+        assertRejected(noCertificate, protocol);
         awaitLines(4);
-        refused(stranger, protocol);
+        assertRejected(untrusted, protocol);
         awaitLines(5);
 
         List<String> lines = lines();
@@ -70,24 +70,24 @@ class RejectionLogTest {
         return log.lines().stream().filter(line -> line.contains("is rejected")).toList();
     }
 
-    private void awaitLines(int number) {
-        Await.until("they are told", RunningRemote.SOON, () -> lines().size() >= number);
+    private void awaitLines(int count) {
+        Await.until("they are told", TlsListenerFixture.TIMEOUT, () -> lines().size() >= count);
     }
 
     /** Sends plain HTTP, from another address than the other clients, and gets no answer. */
     private void scan() throws IOException {
         try (Socket socket = new Socket()) {
             socket.bind(new InetSocketAddress("127.0.0.2", 0));
-            socket.connect(running.address, TlsClient.PATIENCE_MILLIS);
-            socket.setSoTimeout(TlsClient.PATIENCE_MILLIS);
+            socket.connect(server.address, TlsClient.TIMEOUT_MILLIS);
+            socket.setSoTimeout(TlsClient.TIMEOUT_MILLIS);
             socket.getOutputStream().write("GET / HTTP/1.0\r\n\r\n".getBytes(StandardCharsets.US_ASCII));
-            String answer = new String(socket.getInputStream().readAllBytes(), StandardCharsets.ISO_8859_1);
-            assertFalse(answer.contains("HTTP"), answer);
+            String response = new String(socket.getInputStream().readAllBytes(), StandardCharsets.ISO_8859_1);
+            assertFalse(response.contains("HTTP"), response);
         }
     }
 
-    private void refused(SSLContext context, String protocol) {
-        String answer = running.ask(context, protocol);
-        assertTrue(answer.startsWith("refused: "), answer);
+    private void assertRejected(SSLContext context, String protocol) {
+        String response = server.probe(context, protocol);
+        assertTrue(response.startsWith("refused: "), response);
     }
 }

@@ -37,125 +37,125 @@ class RemoteLimitsTest {
     private static final String LIVEZ = TlsClient.get("/livez");
 
     /** Far more than a busy machine needs. */
-    private static final Duration AMPLE = Duration.ofSeconds(60);
+    private static final Duration LONG_TIMEOUT = Duration.ofSeconds(60);
 
     @TempDir
     private Path directory;
 
-    private final CountDownLatch hold = new CountDownLatch(1);
-    private @Nullable RunningRemote opened;
+    private final CountDownLatch release = new CountDownLatch(1);
+    private @Nullable TlsListenerFixture fixture;
 
     @AfterEach
     void close() throws Exception {
-        hold.countDown();
-        running().close();
+        release.countDown();
+        server().close();
     }
 
-    private RunningRemote running() {
-        return Objects.requireNonNull(opened);
+    private TlsListenerFixture server() {
+        return Objects.requireNonNull(fixture);
     }
 
     /** With three connections, of which one certificate may have two, and with one stream for each certificate. */
-    private void openForFew() throws IOException {
-        open(RunningRemote.limits(RunningServer.patient(), AMPLE, 2, 1));
+    private void openWithLowLimits() throws IOException {
+        open(TlsListenerFixture.limits(UnixListenerFixture.longTimeouts(), LONG_TIMEOUT, 2, 1));
     }
 
     private void open(TlsListener.Limits limits) throws IOException {
-        opened = RunningRemote.in(directory, limits);
+        fixture = TlsListenerFixture.start(directory, limits);
     }
 
     private SSLContext client(String name) throws Exception {
-        return running().by(running().client(name));
+        return server().sslContext(server().client(name));
     }
 
     private TlsClient connect(SSLContext context) throws IOException {
-        return running().connect(context);
+        return server().connect(context);
     }
 
-    private TlsClient busy(SSLContext context) throws Exception {
-        CountDownLatch working = new CountDownLatch(1);
-        running().api.onGates = () -> {
-            working.countDown();
-            RunningServer.await(hold);
+    private TlsClient startBlockedRequest(SSLContext context) throws Exception {
+        CountDownLatch started = new CountDownLatch(1);
+        server().api.onGates = () -> {
+            started.countDown();
+            UnixListenerFixture.await(release);
         };
         TlsClient client = connect(context).send(GATES);
-        assertTrue(working.await(60, TimeUnit.SECONDS));
+        assertTrue(started.await(60, TimeUnit.SECONDS));
         return client;
     }
 
-    private FakeAgentApi.Subscription<OperationEvent> next() throws InterruptedException {
-        var following = running().api.operationSubscriptions.poll(60, TimeUnit.SECONDS);
-        assertNotNull(following);
-        return following;
+    private FakeAgentApi.Subscription<OperationEvent> nextSubscription() throws InterruptedException {
+        var subscription = server().api.operationSubscriptions.poll(60, TimeUnit.SECONDS);
+        assertNotNull(subscription);
+        return subscription;
     }
 
-    private static void assertBusy(String words, String answer) {
-        assertTrue(answer.startsWith("HTTP/1.1 503 "), answer);
-        assertTrue(answer.contains(words), answer);
+    private static void assertBusy(String expectedMessage, String response) {
+        assertTrue(response.startsWith("HTTP/1.1 503 "), response);
+        assertTrue(response.contains(expectedMessage), response);
     }
 
     /** The limit for all clients together works as on the control socket. */
     @Test
-    void aClientThatOnlyWaitsMakesRoomForItsNextConnectionAndOneAtWorkDoesNot() throws Exception {
-        openForFew();
+    void clientConnectionLimit_evictsIdleButNotBusyConnection() throws Exception {
+        openWithLowLimits();
         SSLContext operator = client("operator");
-        TlsClient waiting = connect(operator);
-        waiting.send(LIVEZ).readUntil("ok\n");
-        TlsClient first = busy(operator);
-        busy(operator);
+        TlsClient idle = connect(operator);
+        idle.send(LIVEZ).readUntil("ok\n");
+        TlsClient first = startBlockedRequest(operator);
+        startBlockedRequest(operator);
 
-        assertEquals("", waiting.readToEnd());
-        String third = running().ask(operator);
+        assertEquals("", idle.readToEnd());
+        String third = server().probe(operator);
         assertTrue(third.startsWith("refused: "), third);
         connect(client("observer")).send(LIVEZ).readUntil("ok\n");
-        hold.countDown();
+        release.countDown();
         first.readUntil("HTTP/1.1 200 ");
     }
 
     @Test
-    void aClientHasSoManyStreamsAndGetsAnotherWhenOneHasEnded() throws Exception {
-        openForFew();
+    void clientStreamLimit_isFreedWhenStreamEnds() throws Exception {
+        openWithLowLimits();
         SSLContext operator = client("operator");
         TlsClient streaming = connect(operator);
         streaming.send(EVENTS).readUntil("\r\n\r\n");
-        var first = next();
+        var first = nextSubscription();
 
-        TlsClient other = connect(operator);
-        assertBusy("1 streams to certificate", other.send(EVENTS).readUntil("}"));
+        TlsClient second = connect(operator);
+        assertBusy("1 streams to certificate", second.send(EVENTS).readUntil("}"));
         connect(client("observer")).send(EVENTS).readUntil("\r\n\r\n");
-        next();
+        nextSubscription();
 
-        first.subscriber().end();
+        first.subscriber().onComplete();
         streaming.readUntil("0\r\n\r\n");
-        other.send(EVENTS).readUntil("HTTP/1.1 200 ");
-        var third = next();
-        other.close();
+        second.send(EVENTS).readUntil("HTTP/1.1 200 ");
+        var third = nextSubscription();
+        second.close();
         assertTrue(third.closed().await(60, TimeUnit.SECONDS));
         streaming.send(EVENTS).readUntil("HTTP/1.1 200 ");
     }
 
     @Test
-    void streamsOfAllClientsTogetherLeaveConnectionsForRequests() throws Exception {
-        open(RunningRemote.limits(HttpServer.Limits.ofOtherMachines(), AMPLE, 128, 128));
+    void totalStreamLimit_leavesConnectionsForRequests() throws Exception {
+        open(TlsListenerFixture.limits(HttpServer.Limits.remote(), LONG_TIMEOUT, 128, 128));
         SSLContext operator = client("operator");
         for (int i = 0; i < 64; i++) {
             connect(operator).send(EVENTS).readUntil("\r\n\r\n");
         }
 
-        TlsClient next = connect(operator);
-        assertBusy("64 streams are running", next.send(EVENTS).readUntil("}"));
-        next.send(LIVEZ).readUntil("ok\n");
+        TlsClient client = connect(operator);
+        assertBusy("64 streams are running", client.send(EVENTS).readUntil("}"));
+        client.send(LIVEZ).readUntil("ok\n");
     }
 
     @Test
-    void remoteClientsLeaveOneWatchToLocalOnes() throws Exception {
-        open(TlsListener.Limits.usual());
-        CountDownLatch left = new CountDownLatch(1);
-        running().api.onQuery = output -> {
+    void watchLimit_reservesOneForLocalClients() throws Exception {
+        open(TlsListener.Limits.defaults());
+        CountDownLatch disconnected = new CountDownLatch(1);
+        server().api.onQuery = output -> {
             output.write("begun\n".getBytes(StandardCharsets.US_ASCII), 0, 6);
-            if (running().api.queries.remove() instanceof WatchQuery) {
-                output.whenGone(left::countDown);
-                RunningServer.await(hold);
+            if (server().api.queries.remove() instanceof WatchQuery) {
+                output.whenGone(disconnected::countDown);
+                UnixListenerFixture.await(release);
             }
         };
         SSLContext operator = client("operator");
@@ -168,22 +168,22 @@ class RemoteLimitsTest {
         connect(operator).send(TlsClient.get("/v1/keys?prefix=a")).readUntil("0\r\n\r\n");
 
         first.close();
-        assertTrue(left.await(60, TimeUnit.SECONDS));
-        hold.countDown();
+        assertTrue(disconnected.await(60, TimeUnit.SECONDS));
+        release.countDown();
         Await.until(
                 "its place is free",
-                RunningRemote.SOON,
+                TlsListenerFixture.TIMEOUT,
                 () -> connect(operator).send(WATCH).readUntil("\r\n\r\n"),
-                answer -> answer.startsWith("HTTP/1.1 200 "));
+                response -> response.startsWith("HTTP/1.1 200 "));
     }
 
     /** The agent can do three such reads at a time. */
     @Test
-    void remoteClientsLeaveOneReadOfTheDataToLocalOnes() throws Exception {
-        open(TlsListener.Limits.usual());
-        running().api.onQuery = output -> {
+    void readLimit_reservesOneForLocalClients() throws Exception {
+        open(TlsListener.Limits.defaults());
+        server().api.onQuery = output -> {
             output.write("begun\n".getBytes(StandardCharsets.US_ASCII), 0, 6);
-            RunningServer.await(hold);
+            UnixListenerFixture.await(release);
         };
         String keys = TlsClient.get("/v1/keys?prefix=a");
         connect(client("operator")).send(keys).readUntil("begun");
@@ -194,10 +194,10 @@ class RemoteLimitsTest {
     }
 
     @Test
-    void observersKeepNoOperatorWaiting() throws Exception {
-        open(TlsListener.Limits.usual());
+    void observers_doNotBlockOperators() throws Exception {
+        open(TlsListener.Limits.defaults());
         SSLContext observer = client("observer");
-        busy(observer);
+        startBlockedRequest(observer);
         for (int i = 0; i < 5; i++) {
             connect(observer).send(GATES);
         }
@@ -206,13 +206,13 @@ class RemoteLimitsTest {
     }
 
     @Test
-    void slowHandshakeIsCutOff() throws Exception {
-        open(RunningRemote.limits(RunningServer.patient(), Duration.ofMillis(700), 3, 3));
-        try (Socket socket = running().connectPlain()) {
+    void slowHandshake_timesOut() throws Exception {
+        open(TlsListenerFixture.limits(UnixListenerFixture.longTimeouts(), Duration.ofMillis(700), 3, 3));
+        try (Socket socket = server().connectPlain()) {
             socket.setSoTimeout(50);
             // The start of a record of 16 KiB, and then a byte now and then.
             socket.getOutputStream().write(new byte[] {22, 3, 1, 64, 0});
-            Await.until("it is waited for no more", RunningRemote.SOON, () -> isClosedAfterOneMoreByte(socket));
+            Await.until("it is waited for no more", TlsListenerFixture.TIMEOUT, () -> isClosedAfterOneMoreByte(socket));
         }
     }
 
@@ -228,21 +228,21 @@ class RemoteLimitsTest {
     }
 
     @Test
-    void unfinishedHandshakesKeepNobodyOutForLong() throws Exception {
-        TlsListener.Limits usual = TlsListener.Limits.usual();
-        open(new TlsListener.Limits(usual.http(), 4, Duration.ofSeconds(1)));
+    void stalledHandshakes_blockOthersOnlyUntilTimeout() throws Exception {
+        TlsListener.Limits defaults = TlsListener.Limits.defaults();
+        open(new TlsListener.Limits(defaults.http(), 4, Duration.ofSeconds(1)));
         SSLContext operator = client("operator");
         List<Socket> silent = new ArrayList<>();
         try {
             for (int i = 0; i < 10; i++) {
-                silent.add(running().connectPlain());
+                silent.add(server().connectPlain());
             }
             // On a busy machine a proper handshake may take too long, too.
             Await.until(
                     "there is room for another client",
-                    RunningRemote.SOON,
-                    () -> running().ask(operator),
-                    answer -> answer.startsWith("HTTP/1.1 200 "));
+                    TlsListenerFixture.TIMEOUT,
+                    () -> server().probe(operator),
+                    response -> response.startsWith("HTTP/1.1 200 "));
         } finally {
             for (Socket socket : silent) {
                 socket.close();
@@ -252,27 +252,27 @@ class RemoteLimitsTest {
 
     /** An uncaught exception would end the agent while it is still cleaning up. */
     @Test
-    void aRequestThatOutlivesTheListenerThrowsNothing() throws Exception {
-        open(TlsListener.Limits.usual());
+    void close_requestInFlight_causesNoUncaughtException() throws Exception {
+        open(TlsListener.Limits.defaults());
         List<Throwable> uncaught = new CopyOnWriteArrayList<>();
         CompletableFuture<Thread> worker = new CompletableFuture<>();
-        running().api.onGates = () -> {
-            Thread.currentThread().setUncaughtExceptionHandler((thread, defect) -> uncaught.add(defect));
+        server().api.onGates = () -> {
+            Thread.currentThread().setUncaughtExceptionHandler((thread, error) -> uncaught.add(error));
             worker.complete(Thread.currentThread());
             try {
-                hold.await();
+                release.await();
             } catch (InterruptedException e) {
-                RunningServer.await(hold);
+                UnixListenerFixture.await(release);
             }
         };
         connect(client("operator")).send(GATES);
-        Thread answering = worker.get(60, TimeUnit.SECONDS);
+        Thread workerThread = worker.get(60, TimeUnit.SECONDS);
 
-        running().listener.close();
-        hold.countDown();
-        answering.join(TimeUnit.SECONDS.toMillis(60));
+        server().listener.close();
+        release.countDown();
+        workerThread.join(TimeUnit.SECONDS.toMillis(60));
 
-        assertFalse(answering.isAlive());
+        assertFalse(workerThread.isAlive());
         assertEquals(List.of(), uncaught);
     }
 }

@@ -27,20 +27,21 @@ class RemoteNameTest {
         authority = TestCertificates.create(directory);
     }
 
-    private static X509Certificate certificate(String subject, String... alternatives) throws TlsFilesException {
-        return new PemFile(
-                        authority.issueTo(subject, "it", List.of(alternatives)).certificate())
+    private static X509Certificate certificate(String subject, String... subjectAltNames) throws TlsFilesException {
+        return new PemFile(authority
+                        .issueTo(subject, "it", List.of(subjectAltNames))
+                        .certificate())
                 .certificates()
                 .get(0);
     }
 
-    private static boolean isIn(String name, X509Certificate certificate) {
-        CertificateRoles roles = new CertificateRoles(CertificateRoles.Name.list(name), List.of(), List.of());
+    private static boolean matches(String name, X509Certificate certificate) {
+        CertificateRoles roles = new CertificateRoles(CertificateRoles.Name.parseList(name), List.of(), List.of());
         return roles.grant(certificate).role() == Role.OBSERVE;
     }
 
     @Test
-    void eachKindOfNameIsLookedForWhereItBelongs() throws Exception {
+    void grant_matchesEachNameKindInItsOwnField() throws Exception {
         X509Certificate certificate = certificate(
                 "/O=example/CN=The Controller",
                 "DNS:Ctl.example.org",
@@ -55,7 +56,7 @@ class RemoteNameTest {
                 "ip:10.0.0.9",
                 "ip:fd00:0:0:0:0:0:0:9",
                 "email:ops@example.org")) {
-            assertEquals(true, isIn(name, certificate), name);
+            assertEquals(true, matches(name, certificate), name);
         }
         for (String name : List.of(
                 "cn:the controller",
@@ -65,29 +66,29 @@ class RemoteNameTest {
                 "uri:spiffe://example/ctl/",
                 "ip:10.0.0.90",
                 "email:ops@example.com")) {
-            assertEquals(false, isIn(name, certificate), name);
+            assertEquals(false, matches(name, certificate), name);
         }
     }
 
     @Test
-    void wildcardsInCertificatesMatchNothing() throws Exception {
-        assertEquals(false, isIn("dns:ctl.example.org", certificate("/CN=x", "DNS:*.example.org")));
+    void grant_wildcardCertificate_doesNotMatch() throws Exception {
+        assertEquals(false, matches("dns:ctl.example.org", certificate("/CN=x", "DNS:*.example.org")));
     }
 
     @Test
-    void aSubjectThatOnlyLooksLikeAnotherIsNotThatOne() throws Exception {
+    void grant_lookalikeSubject_doesNotMatch() throws Exception {
         for (String subject : List.of(
                 "/CN=operator,CN=x", "/O=a,CN=operator", "/CN=OPERATOR", "/CN=operator ", "/CN=operator/CN=operator")) {
-            assertEquals(false, isIn("cn:operator", certificate(subject, "DNS:x")), subject);
+            assertEquals(false, matches("cn:operator", certificate(subject, "DNS:x")), subject);
         }
     }
 
     @Test
-    void theHighestOfSeveralRolesCounts() throws Exception {
+    void grant_severalMatches_returnsHighestRole() throws Exception {
         CertificateRoles roles = new CertificateRoles(
-                CertificateRoles.Name.list("cn:a, dns:b.example"),
-                CertificateRoles.Name.list("dns:b.example"),
-                CertificateRoles.Name.list("cn:c"));
+                CertificateRoles.Name.parseList("cn:a, dns:b.example"),
+                CertificateRoles.Name.parseList("dns:b.example"),
+                CertificateRoles.Name.parseList("cn:c"));
         X509Certificate certificate = certificate("/CN=a", "DNS:b.example");
         assertEquals(
                 new CertificateRoles.Grant(Role.INSPECT, Optional.of(new CertificateRoles.Name(Kind.DNS, "b.example"))),

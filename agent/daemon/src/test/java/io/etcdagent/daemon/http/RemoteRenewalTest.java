@@ -37,200 +37,206 @@ class RemoteRenewalTest {
     private Path directory;
 
     private final LoggedLines log = LoggedLines.of(TlsListener.class.getName());
-    private Optional<RunningRemote> opened = Optional.empty();
+    private Optional<TlsListenerFixture> fixture = Optional.empty();
 
     @AfterEach
     void close() throws Exception {
-        if (opened.isPresent()) {
-            opened.get().close();
+        if (fixture.isPresent()) {
+            fixture.get().close();
         }
         log.close();
     }
 
-    private RunningRemote open() throws IOException {
-        return keep(RunningRemote.in(directory));
+    private TlsListenerFixture open() throws IOException {
+        return register(TlsListenerFixture.start(directory));
     }
 
-    private RunningRemote keep(RunningRemote running) {
-        opened = Optional.of(running);
-        return running;
+    private TlsListenerFixture register(TlsListenerFixture server) {
+        fixture = Optional.of(server);
+        return server;
     }
 
     private TestCertificates otherAuthority() {
         return TestCertificates.create(directory.resolve("other"));
     }
 
-    private static FakeAgentApi.Subscription<OperationEvent> next(RunningRemote running) throws InterruptedException {
-        var following = running.api.operationSubscriptions.poll(60, TimeUnit.SECONDS);
-        assertNotNull(following);
-        return following;
+    private static FakeAgentApi.Subscription<OperationEvent> nextSubscription(TlsListenerFixture server)
+            throws InterruptedException {
+        var subscription = server.api.operationSubscriptions.poll(60, TimeUnit.SECONDS);
+        assertNotNull(subscription);
+        return subscription;
     }
 
-    private long logged(String words) {
-        return log.lines().stream().filter(line -> line.contains(words)).count();
+    private long countLogLines(String text) {
+        return log.lines().stream().filter(line -> line.contains(text)).count();
     }
 
     /** And not because they were idle for a minute. */
-    private void assertClosedForTheirCertificate(int clients) {
-        assertEquals(clients, logged("is closed, because its certificate is no longer valid"));
+    private void assertClosedForInvalidCertificate(int clients) {
+        assertEquals(clients, countLogLines("is closed, because its certificate is no longer valid"));
     }
 
     @Test
-    void clientsWhoseCaIsRemovedAreDisconnectedEvenInTheMiddleOfAStream() throws Exception {
-        RunningRemote running = open();
-        TlsClient waiting = running.connect(running.by(running.operator()), "TLSv1.2");
-        waiting.send(LIVEZ).readUntil("ok\n");
-        SSLContext operator = running.by(running.operator());
-        TlsClient streaming = running.connect(operator);
+    void caRemoved_disconnectsIdleAndStreamingClients() throws Exception {
+        TlsListenerFixture server = open();
+        TlsClient idle = server.connect(server.sslContext(server.operator()), "TLSv1.2");
+        idle.send(LIVEZ).readUntil("ok\n");
+        SSLContext operator = server.sslContext(server.operator());
+        TlsClient streaming = server.connect(operator);
         streaming.send(EVENTS).readUntil("\r\n\r\n");
-        var following = next(running);
+        var subscription = nextSubscription(server);
 
-        running.trust(otherAuthority().ca());
+        server.trust(otherAuthority().ca());
 
-        assertEquals("", waiting.readToEnd());
+        assertEquals("", idle.readToEnd());
         streaming.readToEnd();
-        assertTrue(following.closed().await(60, TimeUnit.SECONDS), "the stream's source still sends");
-        assertClosedForTheirCertificate(2);
+        assertTrue(subscription.closed().await(60, TimeUnit.SECONDS), "the stream's source still sends");
+        assertClosedForInvalidCertificate(2);
         // It cannot resume its session either, which would not need the certificate again.
-        assertTrue(running.ask(operator).startsWith("refused: "));
+        assertTrue(server.probe(operator).startsWith("refused: "));
     }
 
     @Test
-    void clientThatTheNewCasTrustStaysConnected() throws Exception {
-        RunningRemote running = open();
-        TestCertificates other = otherAuthority();
-        TlsClient old = running.connect(running.by(running.operator()));
-        old.send(LIVEZ).readUntil("ok\n");
+    void caAdded_keepsTrustedClientConnected() throws Exception {
+        TlsListenerFixture server = open();
+        TestCertificates newCa = otherAuthority();
+        TlsClient existing = server.connect(server.sslContext(server.operator()));
+        existing.send(LIVEZ).readUntil("ok\n");
 
-        Path both = directory.resolve("both.pem");
-        Files.write(both, Files.readAllBytes(running.authority.ca()));
-        Files.write(both, Files.readAllBytes(other.ca()), StandardOpenOption.APPEND);
-        running.trust(both);
-        SSLContext next =
-                TlsClient.context(Optional.of(other.issue("operator", List.of("DNS:x"))), running.authority.ca());
+        Path bundle = directory.resolve("both.pem");
+        Files.write(bundle, Files.readAllBytes(server.authority.ca()));
+        Files.write(bundle, Files.readAllBytes(newCa.ca()), StandardOpenOption.APPEND);
+        server.trust(bundle);
+        SSLContext newCaClient =
+                TlsClient.context(Optional.of(newCa.issue("operator", List.of("DNS:x"))), server.authority.ca());
         Await.until(
                 "clients of the new authority are let in",
-                RunningRemote.SOON,
-                () -> running.ask(next).startsWith("HTTP/1.1 200 "));
+                TlsListenerFixture.TIMEOUT,
+                () -> server.probe(newCaClient).startsWith("HTTP/1.1 200 "));
 
-        old.send(LIVEZ).readUntil("ok\n");
+        existing.send(LIVEZ).readUntil("ok\n");
     }
 
     @Test
-    void newConnectionsGetTheNewCertificateAndOldOnesStayOpen() throws Exception {
-        RunningRemote running = open();
-        SSLContext operator = running.by(running.operator());
-        TlsClient old = running.connect(operator);
-        old.send(EVENTS).readUntil("\r\n\r\n");
-        var following = next(running);
+    void certificateRenewed_appliesOnlyToNewConnections() throws Exception {
+        TlsListenerFixture server = open();
+        SSLContext operator = server.sslContext(server.operator());
+        TlsClient existing = server.connect(operator);
+        existing.send(EVENTS).readUntil("\r\n\r\n");
+        var subscription = nextSubscription(server);
 
-        running.show(running.issueServer("renewed"));
-        awaitShown("renewed", running, operator);
+        server.installCertificate(server.issueServer("renewed"));
+        awaitServerCertificate("renewed", server, operator);
 
-        following.subscriber().next(Samples.event(7, "settle"));
-        old.readUntil("settle");
+        subscription.subscriber().onNext(Samples.event(7, "settle"));
+        existing.readUntil("settle");
     }
 
-    private static void awaitShown(String name, RunningRemote running, SSLContext context) {
+    private static void awaitServerCertificate(String name, TlsListenerFixture server, SSLContext context) {
         Await.until(
-                "the new one is shown", RunningRemote.SOON, () -> shownBy(running, context), ("CN=" + name)::equals);
+                "the new one is shown",
+                TlsListenerFixture.TIMEOUT,
+                () -> serverSubject(server, context),
+                ("CN=" + name)::equals);
     }
 
-    private static String shownBy(RunningRemote running, SSLContext context) throws IOException {
-        try (TlsClient client = running.connect(context)) {
-            X509Certificate shown =
+    private static String serverSubject(TlsListenerFixture server, SSLContext context) throws IOException {
+        try (TlsClient client = server.connect(context)) {
+            X509Certificate certificate =
                     (X509Certificate) client.socket().getSession().getPeerCertificates()[0];
-            return shown.getSubjectX500Principal().getName();
+            return certificate.getSubjectX500Principal().getName();
         }
     }
 
     @Test
-    void clientWhoseCertificateExpiresIsDisconnected() throws Exception {
-        RunningRemote running = open();
-        TlsClient waiting = running.connect(running.by(running.operator()));
-        waiting.send(LIVEZ).readUntil("ok\n");
+    void clientCertificateExpired_disconnectsClient() throws Exception {
+        TlsListenerFixture server = open();
+        TlsClient idle = server.connect(server.sslContext(server.operator()));
+        idle.send(LIVEZ).readUntil("ok\n");
 
-        running.clockAhead.set(Duration.ofDays(11));
+        server.clockOffset.set(Duration.ofDays(11));
 
-        assertEquals("", waiting.readToEnd());
-        assertClosedForTheirCertificate(1);
+        assertEquals("", idle.readToEnd());
+        assertClosedForInvalidCertificate(1);
     }
 
     @Test
-    void clientWhoseCertificateCannotBeCheckedIsDisconnected() throws Exception {
-        RunningRemote running = open();
-        TlsClient waiting = running.connect(running.by(running.operator()));
-        waiting.send(LIVEZ).readUntil("ok\n");
+    void certificateCheckFails_disconnectsClient() throws Exception {
+        TlsListenerFixture server = open();
+        TlsClient idle = server.connect(server.sslContext(server.operator()));
+        idle.send(LIVEZ).readUntil("ok\n");
 
         // No clock can show such a late time, so reading the time fails.
-        running.clockAhead.set(Duration.ofSeconds(Long.MAX_VALUE));
+        server.clockOffset.set(Duration.ofSeconds(Long.MAX_VALUE));
 
-        assertEquals("", waiting.readToEnd());
-        assertClosedForTheirCertificate(1);
+        assertEquals("", idle.readToEnd());
+        assertClosedForInvalidCertificate(1);
     }
 
     @Test
-    void unusableFilesChangeNothingAndAreReportedOnce() throws Exception {
-        RunningRemote running = open();
-        SSLContext operator = running.by(running.operator());
-        TlsClient old = running.connect(operator);
-        old.send(LIVEZ).readUntil("ok\n");
+    void invalidFiles_keepOldCertificateAndLogOnce() throws Exception {
+        TlsListenerFixture server = open();
+        SSLContext operator = server.sslContext(server.operator());
+        TlsClient existing = server.connect(operator);
+        existing.send(LIVEZ).readUntil("ok\n");
 
-        byte[] good = Files.readAllBytes(running.files.cert());
-        Path half = directory.resolve("half.pem");
-        Files.write(half, Arrays.copyOf(good, good.length / 2));
-        RunningRemote.put(half, running.files.cert());
-        running.lookNow();
-        String fault = Await.until("it is told", RunningRemote.SOON, running.listener::fault, Optional::isPresent)
+        byte[] valid = Files.readAllBytes(server.files.cert());
+        Path truncated = directory.resolve("half.pem");
+        Files.write(truncated, Arrays.copyOf(valid, valid.length / 2));
+        TlsListenerFixture.replaceFile(truncated, server.files.cert());
+        server.triggerReload();
+        String error = Await.until(
+                        "it is told", TlsListenerFixture.TIMEOUT, server.listener::error, Optional::isPresent)
                 .orElseThrow();
 
-        assertTrue(fault.contains("keeps using its old files"), fault);
-        assertTrue(fault.contains(running.files.cert().toString()), fault);
-        assertTrue(running.ask(operator).startsWith("HTTP/1.1 200 "));
-        old.send(LIVEZ).readUntil("ok\n");
+        assertTrue(error.contains("keeps using its old files"), error);
+        assertTrue(error.contains(server.files.cert().toString()), error);
+        assertTrue(server.probe(operator).startsWith("HTTP/1.1 200 "));
+        existing.send(LIVEZ).readUntil("ok\n");
 
-        running.show(running.issueServer("mended"));
-        awaitShown("mended", running, operator);
-        assertEquals(Optional.empty(), running.listener.fault());
-        assertEquals(1, logged("not a readable PEM certificate"), log.lines()::toString);
+        server.installCertificate(server.issueServer("mended"));
+        awaitServerCertificate("mended", server, operator);
+        assertEquals(Optional.empty(), server.listener.error());
+        assertEquals(1, countLogLines("not a readable PEM certificate"), log.lines()::toString);
     }
 
     @Test
-    void listenerOpensOnceItsFilesCanBeUsedAndSaysWhyNotBefore() throws Exception {
-        RunningRemote running = keep(RunningRemote.prepared(directory, prepared -> {
-            Files.delete(prepared.files.key());
+    void missingKey_reportsErrorAndOpensOnceFixed() throws Exception {
+        TlsListenerFixture server = register(TlsListenerFixture.startWithSetup(directory, unstarted -> {
+            Files.delete(unstarted.files.key());
         }));
-        String fault = running.listener.fault().orElseThrow();
-        assertTrue(fault.contains("is closed, because its files cannot be used"), fault);
-        assertTrue(fault.contains(running.files.key() + ": no such file"), fault);
-        assertTrue(log.lines().get(0).contains(fault), log.lines()::toString);
+        String error = server.listener.error().orElseThrow();
+        assertTrue(error.contains("is closed, because its files cannot be used"), error);
+        assertTrue(error.contains(server.files.key() + ": no such file"), error);
+        assertTrue(log.lines().get(0).contains(error), log.lines()::toString);
 
-        running.show(running.issueServer("late"));
-        running.awaitOpen();
+        server.installCertificate(server.issueServer("late"));
+        server.awaitOpen();
 
-        assertTrue(running.ask(running.by(running.operator())).startsWith("HTTP/1.1 200 "));
-        Await.until("nothing is wrong any more", RunningRemote.SOON, running.listener::fault, Optional::isEmpty);
+        assertTrue(server.probe(server.sslContext(server.operator())).startsWith("HTTP/1.1 200 "));
+        Await.until("nothing is wrong any more", TlsListenerFixture.TIMEOUT, server.listener::error, Optional::isEmpty);
     }
 
     @Test
-    void bindingIsRetriedUntilItSucceeds() throws Exception {
-        ServerSocket somebody = new ServerSocket();
-        try (somebody) {
-            RunningRemote running =
-                    keep(RunningRemote.prepared(directory, prepared -> somebody.bind(prepared.address)));
-            String fault = Await.until("it is told", RunningRemote.SOON, running.listener::fault, Optional::isPresent)
+    void portInUse_retriesBind() throws Exception {
+        ServerSocket portHolder = new ServerSocket();
+        try (portHolder) {
+            TlsListenerFixture server = register(
+                    TlsListenerFixture.startWithSetup(directory, unstarted -> portHolder.bind(unstarted.address)));
+            String error = Await.until(
+                            "it is told", TlsListenerFixture.TIMEOUT, server.listener::error, Optional::isPresent)
                     .orElseThrow();
-            assertTrue(fault.matches("The TLS listener cannot bind to .*in use.*"), fault);
+            assertTrue(error.matches("The TLS listener cannot bind to .*in use.*"), error);
         }
-        RunningRemote running = opened.orElseThrow();
-        Issued operator = running.operator();
+        TlsListenerFixture server = fixture.orElseThrow();
+        Issued operator = server.operator();
 
         Await.until(
                 "it is open",
-                RunningRemote.SOON,
-                () -> running.ask(running.by(operator)).startsWith("HTTP/1.1 200 "));
+                TlsListenerFixture.TIMEOUT,
+                () -> server.probe(server.sslContext(operator)).startsWith("HTTP/1.1 200 "));
 
-        assertEquals(Optional.empty(), running.listener.fault());
-        assertEquals(1, logged("cannot bind to"), log.lines()::toString);
+        assertEquals(Optional.empty(), server.listener.error());
+        assertEquals(1, countLogLines("cannot bind to"), log.lines()::toString);
     }
 }

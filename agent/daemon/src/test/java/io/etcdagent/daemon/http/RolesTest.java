@@ -24,16 +24,16 @@ class RolesTest {
      * Which role each of them needs is compared with the description of the API, by its tests.
      */
     @Test
-    void everyRouteNeedsItsRole() {
+    void routes_requireTheirRole() {
         for (Route route : new FakeAgentApi().routes()) {
             List<Route> reached = new ArrayList<>();
-            Route standIn = new Route(route.method(), route.path(), route.role(), route.mediaType(), request -> {
+            Route stub = new Route(route.method(), route.path(), route.role(), route.mediaType(), request -> {
                 reached.add(route);
                 return new Response.Document(200, "text/plain", "");
             });
             for (Role role : Role.values()) {
                 reached.clear();
-                int status = answer(standIn, role);
+                int status = status(stub, role);
                 boolean allowed = role.includes(route.role());
                 assertEquals(allowed ? 200 : 403, status, role + " " + route);
                 assertEquals(allowed ? List.of(route) : List.of(), reached, role + " " + route);
@@ -42,9 +42,9 @@ class RolesTest {
     }
 
     @Test
-    void callersOnTheSocketAreNamedByNumberAndByNameWhereItIsKnown() {
+    void localCaller_isNamedByUidAndUserName() {
         List<String> passwd = List.of("root:x:0:0::/root:/bin/sh", "toor:x:0:0::/:", "broken", "a:x:b");
-        UnixListener.Users users = new UnixListener.Users(115, UnixListener.Users.names(passwd));
+        UnixListener.LocalUsers users = new UnixListener.LocalUsers(115, UnixListener.LocalUsers.parsePasswd(passwd));
         assertEquals(new Caller("uid=0 (root) pid=123", "uid=0 (root)", Role.OPERATE), users.caller(0, 123));
         assertEquals(new Caller("uid=7 pid=123", "uid=7", Role.OBSERVE), users.caller(7, 123));
         assertEquals(Role.OPERATE, users.caller(115, 123).role(), "the agent's own user");
@@ -52,16 +52,19 @@ class RolesTest {
 
     /** Needs root, to run a client as another user. Without root the tests above still cover the decision. */
     @Test
-    void otherLocalUsersMayOnlyObserve() throws Exception {
-        assumeTrue(RunningServer.ownUid() == 0, "only root can become somebody else");
-        try (RunningServer running = forEverybody(HttpServer.Limits.ofThisMachine())) {
+    void otherLocalUsers_canOnlyObserve() throws Exception {
+        assumeTrue(UnixListenerFixture.currentUid() == 0, "only root can become somebody else");
+        try (UnixListenerFixture server = worldAccessibleServer(HttpServer.Limits.local())) {
             assertEquals(
                     200,
-                    Curl.finish(asNobody(running, "http://localhost/v1/lock")).status());
+                    Curl.awaitResult(curlAsNobody(server, "http://localhost/v1/lock"))
+                            .status());
             assertEquals(
                     403,
-                    Curl.finish(asNobody(running, "http://localhost/v1/keys")).status());
-            Curl.Answer denied = Curl.finish(asNobody(running, "-X", "DELETE", "http://localhost/v1/operations/5f3a"));
+                    Curl.awaitResult(curlAsNobody(server, "http://localhost/v1/keys"))
+                            .status());
+            Curl.Result denied =
+                    Curl.awaitResult(curlAsNobody(server, "-X", "DELETE", "http://localhost/v1/operations/5f3a"));
             assertEquals(403, denied.status());
             assertTrue(denied.body().contains("uid=65534"), denied.body());
             assertTrue(denied.body().contains(ProblemType.FORBIDDEN.uri()), denied.body());
@@ -69,51 +72,51 @@ class RolesTest {
     }
 
     @Test
-    void observersTakeNeitherConnectionsNorThreadsFromAnOperator() throws Exception {
-        assumeTrue(RunningServer.ownUid() == 0, "only root can become somebody else");
-        try (RunningServer running = forEverybody(RunningServer.patient())) {
-            List<Process> looking = new ArrayList<>();
-            CountDownLatch asked = new CountDownLatch(1);
-            CountDownLatch answer = new CountDownLatch(1);
-            running.api.onGates = () -> {
-                asked.countDown();
-                RunningServer.await(answer);
+    void observers_cannotExhaustOperatorCapacity() throws Exception {
+        assumeTrue(UnixListenerFixture.currentUid() == 0, "only root can become somebody else");
+        try (UnixListenerFixture server = worldAccessibleServer(UnixListenerFixture.longTimeouts())) {
+            List<Process> observers = new ArrayList<>();
+            CountDownLatch started = new CountDownLatch(1);
+            CountDownLatch release = new CountDownLatch(1);
+            server.api.onGates = () -> {
+                started.countDown();
+                UnixListenerFixture.await(release);
             };
-            looking.add(asNobody(running, "http://localhost/v1/gates"));
-            asked.await();
-            for (int i = 0; i < 2 * RunningServer.CONNECTIONS; i++) {
-                looking.add(asNobody(running, "-N", "http://localhost/v1/rollouts/current/events"));
+            observers.add(curlAsNobody(server, "http://localhost/v1/gates"));
+            started.await();
+            for (int i = 0; i < 2 * UnixListenerFixture.CONNECTIONS; i++) {
+                observers.add(curlAsNobody(server, "-N", "http://localhost/v1/rollouts/current/events"));
             }
-            assertThrows(IOException.class, () -> Curl.finish(looking.get(1)));
+            assertThrows(IOException.class, () -> Curl.awaitResult(observers.get(1)));
 
-            assertEquals(200, running.curl("http://localhost/v1/lock").status());
+            assertEquals(200, server.curl("http://localhost/v1/lock").status());
 
-            answer.countDown();
-            assertEquals(200, Curl.finish(looking.get(0)).status());
-            looking.forEach(Process::destroy);
+            release.countDown();
+            assertEquals(200, Curl.awaitResult(observers.get(0)).status());
+            observers.forEach(Process::destroy);
         }
     }
 
-    private static RunningServer forEverybody(HttpServer.Limits limits) throws IOException {
-        RunningServer running = new RunningServer(limits);
-        Files.setPosixFilePermissions(running.directory, PosixFilePermissions.fromString("rwxr-xr-x"));
-        Files.setPosixFilePermissions(running.socket, PosixFilePermissions.fromString("rw-rw-rw-"));
-        return running;
+    private static UnixListenerFixture worldAccessibleServer(HttpServer.Limits limits) throws IOException {
+        UnixListenerFixture server = new UnixListenerFixture(limits);
+        Files.setPosixFilePermissions(server.directory, PosixFilePermissions.fromString("rwxr-xr-x"));
+        Files.setPosixFilePermissions(server.socket, PosixFilePermissions.fromString("rw-rw-rw-"));
+        return server;
     }
 
-    private static Process asNobody(RunningServer running, String... arguments) throws IOException {
+    private static Process curlAsNobody(UnixListenerFixture server, String... arguments) throws IOException {
         List<String> command = new ArrayList<>(List.of("setpriv", "--reuid=65534", "--regid=65534"));
         command.addAll(List.of("--clear-groups", "curl", "-q", "-sS", "-i", "--max-time", "60"));
-        command.addAll(List.of("--unix-socket", running.socket.toString()));
+        command.addAll(List.of("--unix-socket", server.socket.toString()));
         command.addAll(List.of(arguments));
         return new ProcessBuilder(command).start();
     }
 
-    private static int answer(Route route, Role role) {
+    private static int status(Route route, Role role) {
         Router router = new Router(List.of(route), "try sudo", new AuditLog(System::nanoTime));
         String path = route.path().replace("{id}", "5f3a").replace("{key}", "%2Fa");
         Map<String, String> headers = Map.of("Content-Type", "application/json");
         Request request = new Request(route.method().name(), path, headers, "", new Caller("uid=1 pid=1", role));
-        return ((Response.Document) router.answer(request)).status();
+        return ((Response.Document) router.handle(request)).status();
     }
 }

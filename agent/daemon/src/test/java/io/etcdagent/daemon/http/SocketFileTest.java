@@ -27,61 +27,61 @@ import org.junit.jupiter.api.Test;
 /** Tests how the socket file is created, replaced and removed. */
 class SocketFileTest {
 
-    private final EventLoopGroup loops = new MultiThreadIoEventLoopGroup(1, EpollIoHandler.newFactory());
+    private final EventLoopGroup eventLoops = new MultiThreadIoEventLoopGroup(1, EpollIoHandler.newFactory());
     private Path directory;
     private Path socket;
 
     @BeforeEach
-    void prepare() throws IOException {
+    void setUp() throws IOException {
         directory = Files.createTempDirectory("agent");
         socket = directory.resolve("agent.sock");
     }
 
     @AfterEach
-    void cleanUp() throws Exception {
-        loops.shutdownGracefully(0, 5, TimeUnit.SECONDS).sync();
-        for (Path left : listing()) {
-            Files.delete(left);
+    void tearDown() throws Exception {
+        eventLoops.shutdownGracefully(0, 5, TimeUnit.SECONDS).sync();
+        for (Path file : listFiles()) {
+            Files.delete(file);
         }
         Files.delete(directory);
     }
 
     @Test
-    void theSocketIsForUserAndGroupAndGoesWithTheServer() throws Exception {
+    void socket_hasMode660AndIsRemovedOnClose() throws Exception {
         whileServing(() -> {
             assertEquals("rw-rw----", PosixFilePermissions.toString(Files.getPosixFilePermissions(socket)));
-            assertEquals(List.of(socket), listing());
+            assertEquals(List.of(socket), listFiles());
         });
-        assertEquals(List.of(), listing());
+        assertEquals(List.of(), listFiles());
     }
 
     @Test
-    void theSocketOfADeadAgentIsReplaced() throws Exception {
-        leaveDeadSocket(socket);
-        leaveDeadSocket(directory.resolve("agent.sock.new"));
+    void open_staleSocket_isReplaced() throws Exception {
+        createStaleSocket(socket);
+        createStaleSocket(directory.resolve("agent.sock.new"));
         whileServing(() -> {
             assertEquals(200, Curl.run(socket, "http://localhost/livez").status());
         });
-        assertEquals(List.of(), listing());
+        assertEquals(List.of(), listFiles());
     }
 
     @Test
-    void theSocketOfALivingAgentIsLeftAlone() throws Exception {
+    void open_socketInUse_fails() throws Exception {
         whileServing(() -> {
-            String refusal = refusal();
-            assertTrue(refusal.contains("Another process answers on " + socket), refusal);
+            String message = openError();
+            assertTrue(message.contains("Another process answers on " + socket), message);
             assertEquals(200, Curl.run(socket, "http://localhost/livez").status());
         });
     }
 
     @Test
-    void listenerThatIsTooBusyToAcceptCountsAsAlive() throws Exception {
+    void open_listenerWithFullBacklog_fails() throws Exception {
         try (ServerSocketChannel busy = ServerSocketChannel.open(StandardProtocolFamily.UNIX)) {
             busy.bind(UnixDomainSocketAddress.of(socket), 1);
             List<RawClient> queue = List.of(RawClient.connect(socket), RawClient.connect(socket));
-            refusal();
-            for (RawClient waiting : queue) {
-                waiting.close();
+            openError();
+            for (RawClient client : queue) {
+                client.close();
             }
         }
         assertTrue(Files.exists(socket));
@@ -89,24 +89,24 @@ class SocketFileTest {
 
     /** A pipe refuses a connection as the socket of a dead agent does. */
     @Test
-    void fileThatIsNoSocketIsLeftAlone() throws Exception {
+    void open_notASocket_fails() throws Exception {
         assertEquals(0, new ProcessBuilder("mkfifo", socket.toString()).start().waitFor());
-        String refusal = refusal();
-        assertTrue(refusal.contains("other than a socket"), refusal);
-        assertEquals(List.of(socket), listing());
+        String message = openError();
+        assertTrue(message.contains("other than a socket"), message);
+        assertEquals(List.of(socket), listFiles());
     }
 
     @Test
-    void aLinkIsNotFollowed() throws Exception {
-        Path elsewhere = directory.resolve("elsewhere");
-        leaveDeadSocket(elsewhere);
-        Files.createSymbolicLink(socket, elsewhere);
-        refusal();
-        assertTrue(Files.exists(elsewhere, LinkOption.NOFOLLOW_LINKS));
+    void open_symlink_isNotFollowed() throws Exception {
+        Path target = directory.resolve("elsewhere");
+        createStaleSocket(target);
+        Files.createSymbolicLink(socket, target);
+        openError();
+        assertTrue(Files.exists(target, LinkOption.NOFOLLOW_LINKS));
     }
 
     @Test
-    void socketOfAnotherAgentIsNotRemoved() throws Exception {
+    void close_socketOfAnotherAgent_isKept() throws Exception {
         UnixListener first = open();
         Files.delete(socket);
         whileServing(() -> {
@@ -116,14 +116,14 @@ class SocketFileTest {
     }
 
     @Test
-    void aPathThatLinuxCannotTakeIsExplained() {
+    void open_pathTooLong_reportsLimit() {
         socket = directory.resolve("s".repeat(104 - directory.toString().length()));
-        String refusal = refusal();
-        assertTrue(refusal.contains("105 bytes") && refusal.contains("103"), refusal);
+        String message = openError();
+        assertTrue(message.contains("105 bytes") && message.contains("103"), message);
     }
 
     @Test
-    void theLongestPathThatIsAllowedWorks() throws Exception {
+    void open_maxPathLength_succeeds() throws Exception {
         socket = directory.resolve("s".repeat(102 - directory.toString().length()));
         assertEquals(103, socket.toString().length());
         whileServing(() -> {
@@ -132,17 +132,17 @@ class SocketFileTest {
     }
 
     @Test
-    void aDirectoryThatIsMissingIsExplained() {
+    void open_missingDirectory_reportsDirectory() {
         socket = directory.resolve("missing/agent.sock");
-        String refusal = refusal();
-        assertTrue(refusal.contains("does not exist: " + directory.resolve("missing")), refusal);
+        String message = openError();
+        assertTrue(message.contains("does not exist: " + directory.resolve("missing")), message);
         assertFalse(Files.exists(directory.resolve("missing")));
     }
 
-    private void whileServing(Scene scene) throws Exception {
+    private void whileServing(Action action) throws Exception {
         UnixListener server = open();
         try {
-            scene.play();
+            action.run();
         } finally {
             server.close();
         }
@@ -150,11 +150,11 @@ class SocketFileTest {
 
     /** Runs while a server is open. */
     @FunctionalInterface
-    private interface Scene {
-        void play() throws Exception;
+    private interface Action {
+        void run() throws Exception;
     }
 
-    private String refusal() {
+    private String openError() {
         return String.valueOf(assertThrows(IOException.class, this::open).getMessage());
     }
 
@@ -162,22 +162,22 @@ class SocketFileTest {
         return UnixListener.open(
                 socket,
                 new FakeAgentApi().routes(),
-                HttpServer.Limits.ofThisMachine(),
-                loops,
+                HttpServer.Limits.local(),
+                eventLoops,
                 Runnable::run,
                 Runnable::run,
                 Runnable::run);
     }
 
     /** Leaves a socket file behind, as a process does that dies. */
-    private static void leaveDeadSocket(Path path) throws IOException {
+    private static void createStaleSocket(Path path) throws IOException {
         try (ServerSocketChannel channel = ServerSocketChannel.open(StandardProtocolFamily.UNIX)) {
             channel.bind(UnixDomainSocketAddress.of(path));
         }
         assertTrue(Files.exists(path));
     }
 
-    private List<Path> listing() throws IOException {
+    private List<Path> listFiles() throws IOException {
         try (Stream<Path> entries = Files.list(directory)) {
             return entries.toList();
         }

@@ -28,30 +28,30 @@ import org.junit.jupiter.api.Test;
 class StreamsTest {
 
     private static final String EVENTS = RawClient.get("/v1/operations/5f3a/events");
-    private static final String END = "\r\n0\r\n\r\n";
+    private static final String LAST_CHUNK = "\r\n0\r\n\r\n";
     private static final String LINE = "{\"some\":\"line\"}\n";
 
-    private RunningServer running;
+    private UnixListenerFixture server;
 
     @BeforeEach
     void open() throws Exception {
-        running = new RunningServer(RunningServer.patient());
+        server = new UnixListenerFixture(UnixListenerFixture.longTimeouts());
     }
 
     @AfterEach
     void close() throws Exception {
-        running.close();
+        server.close();
     }
 
     private void reopen(HttpServer.Limits limits) throws Exception {
-        running.close();
-        running = new RunningServer(limits);
+        server.close();
+        server = new UnixListenerFixture(limits);
     }
 
-    private FakeAgentApi.Subscription<OperationEvent> next() throws InterruptedException {
-        var following = running.api.operationSubscriptions.poll(60, TimeUnit.SECONDS);
-        assertNotNull(following);
-        return following;
+    private FakeAgentApi.Subscription<OperationEvent> nextSubscription() throws InterruptedException {
+        var subscription = server.api.operationSubscriptions.poll(60, TimeUnit.SECONDS);
+        assertNotNull(subscription);
+        return subscription;
     }
 
     private static void write(Output output, String text) throws OutputGone {
@@ -60,193 +60,193 @@ class StreamsTest {
     }
 
     @Test
-    void aConnectionGoesOnAfterAStreamHasEnded() throws Exception {
-        RawClient client = running.connect().send(EVENTS + RawClient.get("/livez"));
-        var following = next();
-        following.subscriber().next(Samples.event(1, "queue"));
-        following.subscriber().end();
-        String all = client.readUntil("ok\n");
-        assertTrue(all.indexOf(END + "HTTP/1.1 200") > 0, all);
-        assertTrue(following.closed().await(60, TimeUnit.SECONDS));
+    void connection_afterStream_isReusable() throws Exception {
+        RawClient client = server.connect().send(EVENTS + RawClient.get("/livez"));
+        var subscription = nextSubscription();
+        subscription.subscriber().onNext(Samples.event(1, "queue"));
+        subscription.subscriber().onComplete();
+        String received = client.readUntil("ok\n");
+        assertTrue(received.indexOf(LAST_CHUNK + "HTTP/1.1 200") > 0, received);
+        assertTrue(subscription.closed().await(60, TimeUnit.SECONDS));
     }
 
     @Test
-    void aQuietStreamShowsThatItIsAlive() throws Exception {
-        running.connect().send(EVENTS).readUntil("1\r\n\n\r\n1\r\n\n\r\n");
+    void idleStream_sendsHeartbeats() throws Exception {
+        server.connect().send(EVENTS).readUntil("1\r\n\n\r\n1\r\n\n\r\n");
     }
 
     @Test
-    void aClientThatLeavesIsUnsubscribedWithoutWaitingForAHeartbeat() throws Exception {
-        reopen(HttpServer.Limits.ofThisMachine());
-        RawClient client = running.connect().send(EVENTS);
+    void disconnect_unsubscribesBeforeNextHeartbeat() throws Exception {
+        reopen(HttpServer.Limits.local());
+        RawClient client = server.connect().send(EVENTS);
         client.readUntil("\r\n\r\n");
         client.close();
-        assertTrue(next().closed().await(10, TimeUnit.SECONDS), "the heartbeat comes after 15 s");
+        assertTrue(nextSubscription().closed().await(10, TimeUnit.SECONDS), "the heartbeat comes after 15 s");
     }
 
     /** A heartbeat that finds that the client has left closes the channel at once. */
     @Test
-    void newEventAndLeavingClientDoNotDeadlock() throws Exception {
-        reopen(RunningServer.lively());
+    void disconnect_duringEvent_doesNotDeadlock() throws Exception {
+        reopen(UnixListenerFixture.rapidHeartbeats());
         assertTimeoutPreemptively(Duration.ofSeconds(60), () -> {
             for (int i = 0; i < 300; i++) {
-                leaveDuringNewEvent();
+                disconnectDuringEvent();
             }
         });
     }
 
-    private void leaveDuringNewEvent() throws Exception {
-        RawClient client = running.connect().send(EVENTS);
+    private void disconnectDuringEvent() throws Exception {
+        RawClient client = server.connect().send(EVENTS);
         client.readUntil("\r\n\r\n");
-        var following = next();
+        var subscription = nextSubscription();
         client.close();
-        while (following.closed().getCount() > 0) {
-            synchronized (running.api.publisherLock) {
-                following.subscriber().next(Samples.event(1, "queue"));
+        while (subscription.closed().getCount() > 0) {
+            synchronized (server.api.publisherLock) {
+                subscription.subscriber().onNext(Samples.event(1, "queue"));
             }
         }
     }
 
     @Test
-    void aFollowerThatDoesNotReadIsDropped() throws Exception {
-        RawClient client = running.connect().send(EVENTS);
+    void slowSubscriber_isDisconnected() throws Exception {
+        RawClient client = server.connect().send(EVENTS);
         client.readUntil("\r\n\r\n");
-        var following = next();
+        var subscription = nextSubscription();
         OperationEvent large = Samples.event(1, "x".repeat(16 * 1024));
-        int most = 1000;
+        int maxEvents = 1000;
         int sent = 0;
-        while (following.closed().getCount() > 0 && sent < most) {
-            following.subscriber().next(large);
+        while (subscription.closed().getCount() > 0 && sent < maxEvents) {
+            subscription.subscriber().onNext(large);
             sent++;
         }
-        assertTrue(following.closed().await(60, TimeUnit.SECONDS), sent + " events were taken");
+        assertTrue(subscription.closed().await(60, TimeUnit.SECONDS), sent + " events were taken");
         long received = client.readToEnd().length();
         assertTrue(received < 2 * 1024 * 1024, received + " bytes had been kept");
     }
 
     @Test
-    void followerGetsAllEarlierEventsHoweverManyThereAre() throws Exception {
-        running.api.pastEvents = Collections.nCopies(64, Samples.event(1, "x".repeat(16 * 1024)));
-        RawClient client = running.connect().send(EVENTS);
-        var following = next();
-        following.subscriber().next(Samples.event(2, "and then this"));
-        following.subscriber().end();
-        assertTrue(client.readUntil(END).contains("and then this"));
+    void subscribe_largeBacklog_isDeliveredCompletely() throws Exception {
+        server.api.pastEvents = Collections.nCopies(64, Samples.event(1, "x".repeat(16 * 1024)));
+        RawClient client = server.connect().send(EVENTS);
+        var subscription = nextSubscription();
+        subscription.subscriber().onNext(Samples.event(2, "and then this"));
+        subscription.subscriber().onComplete();
+        assertTrue(client.readUntil(LAST_CHUNK).contains("and then this"));
     }
 
     @Test
-    void anHttp10ClientReadsItsStreamUntilTheConnectionEnds() throws Exception {
+    void http10Client_readsStreamUntilClose() throws Exception {
         RawClient client =
-                running.connect().send("GET /v1/operations/5f3a/events HTTP/1.0\r\nConnection: keep-alive\r\n\r\n");
-        var following = next();
-        following.subscriber().next(Samples.event(1, "queue"));
-        following.subscriber().end();
-        String all = client.readToEnd();
+                server.connect().send("GET /v1/operations/5f3a/events HTTP/1.0\r\nConnection: keep-alive\r\n\r\n");
+        var subscription = nextSubscription();
+        subscription.subscriber().onNext(Samples.event(1, "queue"));
+        subscription.subscriber().onComplete();
+        String received = client.readToEnd();
         String line = Messages.toJson(Samples.event(1, "queue")) + '\n';
-        assertEquals(line, all.substring(all.indexOf("\r\n\r\n") + 4));
+        assertEquals(line, received.substring(received.indexOf("\r\n\r\n") + 4));
     }
 
     @Test
-    void closingServerEndsStreamsProperlyAndDoesNotWaitForIdleClients() throws Exception {
-        RawClient follower = running.connect().send(EVENTS);
-        var following = next();
-        RawClient idle = running.connect().send(EVENTS);
-        next().subscriber().end();
-        idle.readUntil(END);
+    void close_endsStreamsWithoutWaitingForIdleClients() throws Exception {
+        RawClient streaming = server.connect().send(EVENTS);
+        var subscription = nextSubscription();
+        RawClient idle = server.connect().send(EVENTS);
+        nextSubscription().subscriber().onComplete();
+        idle.readUntil(LAST_CHUNK);
         // Otherwise it would wait for 20 s.
-        assertTimeout(Duration.ofSeconds(10), running.server::close);
-        assertTrue(follower.readToEnd().endsWith(END));
+        assertTimeout(Duration.ofSeconds(10), server.listener::close);
+        assertTrue(streaming.readToEnd().endsWith(LAST_CHUNK));
         idle.readToEnd();
-        assertTrue(following.closed().await(60, TimeUnit.SECONDS));
+        assertTrue(subscription.closed().await(60, TimeUnit.SECONDS));
     }
 
     @Test
-    void aBodyComesWholeAndInOrder() throws Exception {
+    void body_arrivesCompleteAndInOrder() throws Exception {
         List<String> lines = IntStream.range(0, 100)
                 .mapToObj(number -> number + "x".repeat(32 * 1024))
                 .toList();
-        running.api.onQuery = output -> {
+        server.api.onQuery = output -> {
             for (String line : lines) {
                 write(output, line + '\n');
             }
         };
-        Curl.Answer answer = running.curl("http://l/v1/keys");
-        assertEquals("application/x-ndjson", answer.header("content-type"));
+        Curl.Result response = server.curl("http://l/v1/keys");
+        assertEquals("application/x-ndjson", response.header("content-type"));
         // There may be empty lines, which are heartbeats.
         assertTrue(lines.equals(
-                answer.body().lines().filter(line -> !line.isEmpty()).toList()));
+                response.body().lines().filter(line -> !line.isEmpty()).toList()));
     }
 
     @Test
-    void failureIsAProblemBeforeTheFirstLineAndTheLastLineAfterIt() throws Exception {
-        running.api.onQuery = output -> {
-            throw ProblemType.UNAVAILABLE.refusal("etcd is away");
+    void failure_isReportedAsStatusOrAsLastLine() throws Exception {
+        server.api.onQuery = output -> {
+            throw ProblemType.UNAVAILABLE.toException("etcd is away");
         };
-        Curl.Answer refused = running.curl("http://l/v1/tables");
+        Curl.Result refused = server.curl("http://l/v1/tables");
         assertEquals(503, refused.status());
         assertTrue(refused.body().contains("etcd is away"), refused.body());
 
-        running.api.onQuery = output -> {
+        server.api.onQuery = output -> {
             write(output, LINE);
-            throw ProblemType.COMPACTED.refusal("it is gone");
+            throw ProblemType.COMPACTED.toException("it is gone");
         };
-        assertUnfinished(ProblemType.COMPACTED);
-        running.api.onQuery = output -> {
+        assertEndsWithProblem(ProblemType.COMPACTED);
+        server.api.onQuery = output -> {
             write(output, LINE);
             throw new IllegalStateException("a defect");
         };
-        assertUnfinished(ProblemType.INTERNAL_ERROR);
+        assertEndsWithProblem(ProblemType.INTERNAL_ERROR);
     }
 
-    private void assertUnfinished(ProblemType type) throws Exception {
-        Curl.Answer answer = running.curl("http://l/v1/keys");
-        assertEquals(200, answer.status());
-        assertTrue(answer.body().startsWith(LINE), answer.body());
-        assertTrue(answer.body().contains("\n{\"problem\":{\"type\":\"" + type.uri() + '"'), answer.body());
-        assertTrue(answer.body().endsWith("}\n"), answer.body());
+    private void assertEndsWithProblem(ProblemType type) throws Exception {
+        Curl.Result response = server.curl("http://l/v1/keys");
+        assertEquals(200, response.status());
+        assertTrue(response.body().startsWith(LINE), response.body());
+        assertTrue(response.body().contains("\n{\"problem\":{\"type\":\"" + type.uri() + '"'), response.body());
+        assertTrue(response.body().endsWith("}\n"), response.body());
     }
 
     /** A connection may be kept for years. */
     @Test
-    void refusedRequestsLeaveNothingBehindOnTheirConnection() throws Exception {
-        AtomicInteger kept = new AtomicInteger();
-        AtomicInteger asked = new AtomicInteger();
-        running.api.onQuery = output -> {
-            output.whenGone(kept::incrementAndGet);
-            throw ProblemType.COMPACTED.refusal("refused as number " + asked.incrementAndGet() + "!");
+    void rejectedRequests_doNotLeakCallbacks() throws Exception {
+        AtomicInteger callbacks = new AtomicInteger();
+        AtomicInteger requests = new AtomicInteger();
+        server.api.onQuery = output -> {
+            output.whenGone(callbacks::incrementAndGet);
+            throw ProblemType.COMPACTED.toException("refused as number " + requests.incrementAndGet() + "!");
         };
-        RawClient client = running.connect();
+        RawClient client = server.connect();
         for (int i = 1; i <= 200; i++) {
             client.send(RawClient.get("/v1/keys")).readUntil("refused as number " + i + "!");
         }
-        assertEquals(200, kept.get());
-        CountDownLatch told = new CountDownLatch(1);
-        running.api.onQuery = output -> {
-            output.whenGone(told::countDown);
+        assertEquals(200, callbacks.get());
+        CountDownLatch disconnected = new CountDownLatch(1);
+        server.api.onQuery = output -> {
+            output.whenGone(disconnected::countDown);
             write(output, LINE);
-            RunningServer.await(told);
+            UnixListenerFixture.await(disconnected);
         };
         client.send(RawClient.get("/v1/keys")).readUntil("line");
         client.close();
-        assertTrue(told.await(60, TimeUnit.SECONDS));
-        assertEquals(200, kept.get(), "told again");
+        assertTrue(disconnected.await(60, TimeUnit.SECONDS));
+        assertEquals(200, callbacks.get(), "told again");
     }
 
     /** Both if the writer fails, and if it just ends. */
     @Test
-    void aBodyOfAKnownLengthIsCutOffWhereItEndsTooSoon() throws Exception {
+    void body_shorterThanContentLength_closesConnection() throws Exception {
         for (boolean fails : new boolean[] {true, false}) {
-            running.api.onQuery = output -> {
+            server.api.onQuery = output -> {
                 output.expect(LINE.length() * 2L);
                 write(output, LINE);
                 if (fails) {
-                    throw ProblemType.UNAVAILABLE.refusal("the member ended");
+                    throw ProblemType.UNAVAILABLE.toException("the member ended");
                 }
             };
-            String answer =
-                    running.connect().send(RawClient.get("/v1/snapshot")).readToEnd();
-            assertTrue(answer.contains("content-length: " + LINE.length() * 2), answer);
-            assertTrue(answer.endsWith("\r\n\r\n" + LINE), answer);
+            String response =
+                    server.connect().send(RawClient.get("/v1/snapshot")).readToEnd();
+            assertTrue(response.contains("content-length: " + LINE.length() * 2), response);
+            assertTrue(response.endsWith("\r\n\r\n" + LINE), response);
         }
     }
 }

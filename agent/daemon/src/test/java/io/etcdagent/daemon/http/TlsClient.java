@@ -20,7 +20,7 @@ import javax.net.ssl.TrustManager;
 /** A client over TLS that sends exactly the bytes that a test wants. Every wait has a deadline. */
 public final class TlsClient implements Closeable {
 
-    static final int PATIENCE_MILLIS = 60_000;
+    static final int TIMEOUT_MILLIS = 60_000;
 
     private final SSLSocket socket;
     private final StringBuilder received = new StringBuilder();
@@ -32,20 +32,20 @@ public final class TlsClient implements Closeable {
     /**
      * The TLS settings of a client.
      *
-     * @param own empty for a client without a certificate
+     * @param identity empty for a client without a certificate
      * @param ca the CA that the client trusts
      */
-    public static SSLContext context(Optional<Issued> own, Path ca) throws GeneralSecurityException, IOException {
+    public static SSLContext context(Optional<Issued> identity, Path ca) throws GeneralSecurityException, IOException {
         try {
-            KeyManager[] shown = {};
-            if (own.isPresent()) {
-                shown = KeyManagers.read(
-                                AgentPem.of(own.get().certificate()),
-                                AgentPem.of(own.get().key()))
+            KeyManager[] keyManagers = {};
+            if (identity.isPresent()) {
+                keyManagers = KeyManagers.read(
+                                AgentPem.of(identity.get().certificate()),
+                                AgentPem.of(identity.get().key()))
                         .getKeyManagers();
             }
             SSLContext context = SSLContext.getInstance("TLS");
-            context.init(shown, new TrustManager[] {AgentPem.of(ca).trustManager()}, null);
+            context.init(keyManagers, new TrustManager[] {AgentPem.of(ca).trustManager()}, null);
             return context;
         } catch (TlsFilesException e) {
             throw new IOException(e);
@@ -57,8 +57,8 @@ public final class TlsClient implements Closeable {
             throws IOException {
         Socket plain = new Socket();
         try {
-            plain.connect(server, PATIENCE_MILLIS);
-            plain.setSoTimeout(PATIENCE_MILLIS);
+            plain.connect(server, TIMEOUT_MILLIS);
+            plain.setSoTimeout(TIMEOUT_MILLIS);
             SSLSocket socket = (SSLSocket)
                     context.getSocketFactory().createSocket(plain, server.getHostString(), server.getPort(), true);
             if (protocols.length > 0) {

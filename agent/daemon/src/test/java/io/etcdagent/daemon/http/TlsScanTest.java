@@ -23,45 +23,46 @@ import org.junit.jupiter.params.provider.ValueSource;
 class TlsScanTest {
 
     /** Without this, openssl itself refuses weak options. */
-    private static final String WEAK_TOO = ":@SECLEVEL=0";
+    private static final String ALLOW_WEAK = ":@SECLEVEL=0";
 
     /** All ciphers of this openssl, except the six suites of TLS 1.2 that are allowed. */
-    private static final String ALL_OTHERS = "ALL:COMPLEMENTOFALL:!ECDHE+AESGCM:!ECDHE+CHACHA20";
+    private static final String DISALLOWED_CIPHERS = "ALL:COMPLEMENTOFALL:!ECDHE+AESGCM:!ECDHE+CHACHA20";
 
     @TempDir
     private Path directory;
 
-    private RunningRemote running;
+    private TlsListenerFixture server;
     private Issued operator;
 
     @BeforeEach
     void open() throws Exception {
-        running = RunningRemote.in(directory);
-        operator = running.operator();
+        server = TlsListenerFixture.start(directory);
+        operator = server.operator();
     }
 
     @AfterEach
     void close() throws Exception {
-        running.close();
+        server.close();
     }
 
     /** Runs openssl, which sends this text once it is connected, and returns its output. */
-    private String connect(String sent, String until, String... options) throws IOException, InterruptedException {
+    private String connect(String input, String stopMarker, String... options)
+            throws IOException, InterruptedException {
         List<String> command = new ArrayList<>(List.of("openssl", "s_client", "-ign_eof"));
-        command.addAll(List.of("-connect", running.address.getHostString() + ":" + running.address.getPort()));
-        command.addAll(List.of("-CAfile", running.authority.ca().toString()));
+        command.addAll(List.of("-connect", server.address.getHostString() + ":" + server.address.getPort()));
+        command.addAll(List.of("-CAfile", server.authority.ca().toString()));
         command.addAll(List.of("-cert", operator.certificate().toString()));
         command.addAll(List.of("-key", operator.key().toString()));
         command.addAll(List.of(options));
         Process process = new ProcessBuilder(command).redirectErrorStream(true).start();
         try {
-            send(process.getOutputStream(), sent);
+            send(process.getOutputStream(), input);
             StringBuilder output = new StringBuilder();
             byte[] buffer = new byte[4096];
             int count = process.getInputStream().read(buffer);
             while (count > 0) {
                 output.append(new String(buffer, 0, count, StandardCharsets.ISO_8859_1));
-                count = !until.isEmpty() && output.indexOf(until) >= 0
+                count = !stopMarker.isEmpty() && output.indexOf(stopMarker) >= 0
                         ? -1
                         : process.getInputStream().read(buffer);
             }
@@ -73,23 +74,23 @@ class TlsScanTest {
     }
 
     /** If the handshake failed, openssl has ended already, and its output says why. */
-    private static void send(OutputStream input, String text) {
+    private static void send(OutputStream stdin, String text) {
         try {
-            input.write(text.getBytes(StandardCharsets.US_ASCII));
-            input.flush();
+            stdin.write(text.getBytes(StandardCharsets.US_ASCII));
+            stdin.flush();
         } catch (IOException e) {
             assertTrue(String.valueOf(e.getMessage()).contains("Broken pipe"), e::toString);
         }
     }
 
-    private String ask(String... options) throws IOException, InterruptedException {
+    private String probe(String... options) throws IOException, InterruptedException {
         return connect(TlsClient.get("/livez"), "\nok\n", options);
     }
 
     @ParameterizedTest
     @ValueSource(strings = {"-tls1_2", "-tls1_3"})
-    void theNewestTwoProtocolsAreSpokenWithoutCompression(String protocol) throws Exception {
-        String output = ask(protocol);
+    void tls12And13_areAcceptedWithoutCompression(String protocol) throws Exception {
+        String output = probe(protocol);
 
         assertTrue(output.contains("HTTP/1.1 200 OK"), output);
         assertTrue(output.contains("Compression: NONE"), output);
@@ -98,41 +99,41 @@ class TlsScanTest {
 
     @ParameterizedTest
     @ValueSource(strings = {"-tls1", "-tls1_1"})
-    void olderProtocolsAreRefused(String protocol) throws Exception {
-        String output = ask(protocol, "-cipher", "ALL" + WEAK_TOO);
+    void olderProtocols_areRejected(String protocol) throws Exception {
+        String output = probe(protocol, "-cipher", "ALL" + ALLOW_WEAK);
 
         assertFalse(output.contains("HTTP/1.1"), output);
         assertTrue(output.contains("alert protocol version"), output);
     }
 
     @Test
-    void everyOtherCipherIsRefusedWhateverTheKeyOfTheServer() throws Exception {
-        assertOthersAreRefused();
-        List<String> names = List.of("IP:" + running.address.getHostString());
-        running.show(running.authority.issueWithRsaKey("rsa", names));
+    void disallowedCiphers_areRejectedForEcAndRsaKeys() throws Exception {
+        assertDisallowedCiphersRejected();
+        List<String> names = List.of("IP:" + server.address.getHostString());
+        server.installCertificate(server.authority.issueWithRsaKey("rsa", names));
         Await.until(
                 "the RSA certificate is shown",
-                RunningRemote.SOON,
-                () -> ask("-tls1_2", "-cipher", "aRSA").contains("HTTP/1.1 200"));
-        assertOthersAreRefused();
+                TlsListenerFixture.TIMEOUT,
+                () -> probe("-tls1_2", "-cipher", "aRSA").contains("HTTP/1.1 200"));
+        assertDisallowedCiphersRejected();
     }
 
-    private void assertOthersAreRefused() throws IOException, InterruptedException {
-        String output = ask("-tls1_2", "-cipher", ALL_OTHERS + WEAK_TOO);
+    private void assertDisallowedCiphersRejected() throws IOException, InterruptedException {
+        String output = probe("-tls1_2", "-cipher", DISALLOWED_CIPHERS + ALLOW_WEAK);
 
         assertFalse(output.contains("HTTP/1.1"), output);
         assertTrue(output.contains("alert handshake failure"), output);
     }
 
     @Test
-    void listenerPrefersTheFastestCipher() throws Exception {
-        String output = ask("-tls1_2", "-cipher", "ECDHE-ECDSA-AES256-GCM-SHA384:ECDHE-ECDSA-CHACHA20-POLY1305");
+    void cipherOrder_prefersFastest() throws Exception {
+        String output = probe("-tls1_2", "-cipher", "ECDHE-ECDSA-AES256-GCM-SHA384:ECDHE-ECDSA-CHACHA20-POLY1305");
 
         assertTrue(output.contains("Cipher is ECDHE-ECDSA-CHACHA20-POLY1305"), output);
     }
 
     @Test
-    void renegotiationIsRefused() throws Exception {
+    void renegotiation_isRejected() throws Exception {
         String output = connect("R\n", "", "-tls1_2", "-no_ign_eof");
 
         assertTrue(output.contains("RENEGOTIATING"), output);

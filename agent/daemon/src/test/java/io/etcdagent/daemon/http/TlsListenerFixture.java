@@ -27,87 +27,87 @@ import java.util.concurrent.atomic.AtomicReference;
 import javax.net.ssl.SSLContext;
 
 /** A TLS listener on a loopback address of its own, with real certificates in files that a test may replace. */
-public final class RunningRemote implements AutoCloseable {
+public final class TlsListenerFixture implements AutoCloseable {
 
-    static final Duration SOON = Duration.ofSeconds(15);
+    static final Duration TIMEOUT = Duration.ofSeconds(15);
     static final int PORT = 2390;
 
     /** Who has which role. */
     static final CertificateRoles ROLES = new CertificateRoles(
-            CertificateRoles.Name.list("cn:observer"),
-            CertificateRoles.Name.list("dns:inspector.example"),
-            CertificateRoles.Name.list("cn:operator"));
+            CertificateRoles.Name.parseList("cn:observer"),
+            CertificateRoles.Name.parseList("dns:inspector.example"),
+            CertificateRoles.Name.parseList("cn:operator"));
 
     final FakeAgentApi api = new FakeAgentApi();
     final Path directory;
     final TestCertificates authority;
-    final TlsListener.Files files;
+    final TlsListener.TlsFiles files;
     final InetSocketAddress address;
-    final AtomicReference<Duration> clockAhead = new AtomicReference<>(Duration.ZERO);
-    private final AtomicLong nanosAhead = new AtomicLong();
+    final AtomicReference<Duration> clockOffset = new AtomicReference<>(Duration.ZERO);
+    private final AtomicLong nanosOffset = new AtomicLong();
     final TlsListener listener;
     private final LoopbackAddresses range = LoopbackAddresses.reserve();
-    private final ExecutorService inspectors = Executors.newCachedThreadPool();
+    private final ExecutorService streamPool = Executors.newCachedThreadPool();
     private final List<TlsClient> clients = new ArrayList<>();
 
     /** Runs before the listener is started. */
     @FunctionalInterface
-    interface Preparation {
-        void prepare(RunningRemote running) throws IOException;
+    interface Setup {
+        void apply(TlsListenerFixture fixture) throws IOException;
     }
 
-    private RunningRemote(Path directory, TlsListener.Limits limits, Preparation preparation) throws IOException {
+    private TlsListenerFixture(Path directory, TlsListener.Limits limits, Setup setup) throws IOException {
         this.directory = directory;
         this.authority = Pki.AUTHORITY;
         Path pki = Files.createDirectories(directory.resolve("pki"));
-        files = new TlsListener.Files(pki.resolve("cert.pem"), pki.resolve("key.pem"), pki.resolve("client-ca.pem"));
+        files = new TlsListener.TlsFiles(pki.resolve("cert.pem"), pki.resolve("key.pem"), pki.resolve("client-ca.pem"));
         address = new InetSocketAddress(range.address(1), PORT);
-        show(Pki.issued("server"));
-        put(authority.ca(), files.clientCa());
-        preparation.prepare(this);
+        installCertificate(Pki.getOrIssue("server"));
+        replaceFile(authority.ca(), files.clientCa());
+        setup.apply(this);
         listener = new TlsListener(
                 new TlsListener.Settings(address, files, ROLES),
                 limits,
                 api.routes(),
-                inspectors,
+                streamPool,
                 new TestTime(
-                        () -> System.nanoTime() + nanosAhead.get(),
-                        () -> Clock.systemUTC().instant().plus(clockAhead.get())));
+                        () -> System.nanoTime() + nanosOffset.get(),
+                        () -> Clock.systemUTC().instant().plus(clockOffset.get())));
         listener.start();
     }
 
-    public static RunningRemote in(Path directory) throws IOException {
-        return in(directory, TlsListener.Limits.usual());
+    public static TlsListenerFixture start(Path directory) throws IOException {
+        return start(directory, TlsListener.Limits.defaults());
     }
 
     /** Returns when the listener is open. */
-    static RunningRemote in(Path directory, TlsListener.Limits limits) throws IOException {
-        RunningRemote running = new RunningRemote(directory, limits, prepared -> {});
-        running.awaitOpen();
-        return running;
+    static TlsListenerFixture start(Path directory, TlsListener.Limits limits) throws IOException {
+        TlsListenerFixture fixture = new TlsListenerFixture(directory, limits, unstarted -> {});
+        fixture.awaitOpen();
+        return fixture;
     }
 
-    static RunningRemote prepared(Path directory, Preparation preparation) throws IOException {
-        return new RunningRemote(directory, TlsListener.Limits.usual(), preparation);
+    static TlsListenerFixture startWithSetup(Path directory, Setup setup) throws IOException {
+        return new TlsListenerFixture(directory, TlsListener.Limits.defaults(), setup);
     }
 
     /** These limits, but with other ones for a single client. */
     static TlsListener.Limits limits(
-            HttpServer.Limits http, Duration handshake, int connectionsOfOne, int streamsOfOne) {
+            HttpServer.Limits http, Duration handshakeTimeout, int maxConnectionsPerClient, int maxStreamsPerClient) {
         return new TlsListener.Limits(
                 new HttpServer.Limits(
-                        http.connections(),
-                        connectionsOfOne,
-                        streamsOfOne,
-                        http.endless(),
-                        http.bodies(),
-                        http.times()),
-                TlsListener.Limits.usual().handshakes(),
-                handshake);
+                        http.maxConnections(),
+                        maxConnectionsPerClient,
+                        maxStreamsPerClient,
+                        http.maxUnboundedBodies(),
+                        http.maxBoundedBodies(),
+                        http.timeouts()),
+                TlsListener.Limits.defaults().maxHandshakes(),
+                handshakeTimeout);
     }
 
     void awaitOpen() {
-        Await.until("the listener is open", SOON, () -> {
+        Await.until("the listener is open", TIMEOUT, () -> {
             connectPlain().close();
             return true;
         });
@@ -118,28 +118,28 @@ public final class RunningRemote implements AutoCloseable {
     }
 
     /** Replaces the certificate of the listener. */
-    void show(Issued server) throws IOException {
-        put(server.certificate(), files.cert());
-        put(server.key(), files.key());
-        lookNow();
+    void installCertificate(Issued server) throws IOException {
+        replaceFile(server.certificate(), files.cert());
+        replaceFile(server.key(), files.key());
+        triggerReload();
     }
 
     /** Replaces the CAs whose client certificates the listener accepts. */
     void trust(Path clientCa) throws IOException {
-        put(clientCa, files.clientCa());
-        lookNow();
+        replaceFile(clientCa, files.clientCa());
+        triggerReload();
     }
 
     /** Makes the next check of the files due, which comes every two seconds. */
-    void lookNow() {
-        nanosAhead.addAndGet(TimeUnit.SECONDS.toNanos(2));
+    void triggerReload() {
+        nanosOffset.addAndGet(TimeUnit.SECONDS.toNanos(2));
     }
 
     /** Replaces a file atomically. */
-    static void put(Path content, Path file) throws IOException {
-        Path beside = file.resolveSibling("new");
-        Files.copy(content, beside, StandardCopyOption.REPLACE_EXISTING);
-        Files.move(beside, file, StandardCopyOption.ATOMIC_MOVE);
+    static void replaceFile(Path source, Path file) throws IOException {
+        Path temp = file.resolveSibling("new");
+        Files.copy(source, temp, StandardCopyOption.REPLACE_EXISTING);
+        Files.move(temp, file, StandardCopyOption.ATOMIC_MOVE);
     }
 
     Issued operator() {
@@ -148,11 +148,11 @@ public final class RunningRemote implements AutoCloseable {
 
     /** A client certificate from the CA that the listener trusts. */
     public Issued client(String name) {
-        return Pki.issued(name);
+        return Pki.getOrIssue(name);
     }
 
-    public SSLContext by(Issued own) throws GeneralSecurityException, IOException {
-        return TlsClient.context(Optional.of(own), authority.ca());
+    public SSLContext sslContext(Issued identity) throws GeneralSecurityException, IOException {
+        return TlsClient.context(Optional.of(identity), authority.ca());
     }
 
     /** Connects a client, which is closed with the listener at the latest. */
@@ -164,13 +164,13 @@ public final class RunningRemote implements AutoCloseable {
 
     Socket connectPlain() throws IOException {
         Socket socket = new Socket();
-        socket.connect(address, TlsClient.PATIENCE_MILLIS);
-        socket.setSoTimeout(TlsClient.PATIENCE_MILLIS);
+        socket.connect(address, TlsClient.TIMEOUT_MILLIS);
+        socket.setSoTimeout(TlsClient.TIMEOUT_MILLIS);
         return socket;
     }
 
     /** Requests /livez, and returns the answer, or the error if the client is refused. */
-    String ask(SSLContext context, String... protocols) {
+    String probe(SSLContext context, String... protocols) {
         try (TlsClient client = connect(context, protocols)) {
             return client.send(TlsClient.get("/livez")).readUntil("ok\n");
         } catch (IOException e) {
@@ -184,7 +184,7 @@ public final class RunningRemote implements AutoCloseable {
             client.close();
         }
         listener.close();
-        inspectors.shutdownNow();
+        streamPool.shutdownNow();
         range.close();
     }
 
@@ -203,7 +203,7 @@ public final class RunningRemote implements AutoCloseable {
             }
         }
 
-        static Issued issued(String name) {
+        static Issued getOrIssue(String name) {
             Issued issued = new Issued(DIRECTORY.resolve(name + ".pem"), DIRECTORY.resolve(name + "-key.pem"));
             return Files.exists(issued.certificate())
                     ? issued

@@ -19,78 +19,78 @@ import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
 
 /** A server on a socket of its own, in a directory whose path is short enough wherever the tests run. */
-public final class RunningServer implements AutoCloseable {
+public final class UnixListenerFixture implements AutoCloseable {
 
     public static final int CONNECTIONS = 3;
     public static final int WORKERS = 2;
-    public static final int QUEUE = 2;
+    public static final int QUEUE_SIZE = 2;
 
     /** Far more than a busy machine needs. */
-    private static final Duration AMPLE = Duration.ofSeconds(60);
+    private static final Duration LONG_TIMEOUT = Duration.ofSeconds(60);
 
     public final FakeAgentApi api = new FakeAgentApi();
     public final Path directory;
     public final Path socket;
-    public final UnixListener server;
-    private final EventLoopGroup loops = new MultiThreadIoEventLoopGroup(1, EpollIoHandler.newFactory());
+    public final UnixListener listener;
+    private final EventLoopGroup eventLoops = new MultiThreadIoEventLoopGroup(1, EpollIoHandler.newFactory());
     private final ThreadPoolExecutor workers =
-            new ThreadPoolExecutor(WORKERS, WORKERS, 0, TimeUnit.SECONDS, new ArrayBlockingQueue<>(QUEUE));
+            new ThreadPoolExecutor(WORKERS, WORKERS, 0, TimeUnit.SECONDS, new ArrayBlockingQueue<>(QUEUE_SIZE));
 
-    private final ExecutorService inspectors = Executors.newCachedThreadPool();
+    private final ExecutorService streamPool = Executors.newCachedThreadPool();
 
     private final ThreadPoolExecutor observers =
-            new ThreadPoolExecutor(1, 1, 0, TimeUnit.SECONDS, new ArrayBlockingQueue<>(QUEUE));
+            new ThreadPoolExecutor(1, 1, 0, TimeUnit.SECONDS, new ArrayBlockingQueue<>(QUEUE_SIZE));
 
     private final List<RawClient> clients = new ArrayList<>();
 
-    public RunningServer(HttpServer.Limits limits) throws IOException {
+    public UnixListenerFixture(HttpServer.Limits limits) throws IOException {
         directory = Files.createTempDirectory("agent");
         socket = directory.resolve("agent.sock");
-        server = UnixListener.open(socket, api.routes(), limits, loops, workers, observers, inspectors);
+        listener = UnixListener.open(socket, api.routes(), limits, eventLoops, workers, observers, streamPool);
     }
 
     /** The user that the kernel reports when a test connects. */
-    public static int ownUid() throws IOException {
+    public static int currentUid() throws IOException {
         return ReadAccess.ownUid();
     }
 
-    public static RunningServer usual() throws IOException {
-        return new RunningServer(HttpServer.Limits.ofThisMachine());
+    public static UnixListenerFixture withDefaults() throws IOException {
+        return new UnixListenerFixture(HttpServer.Limits.local());
     }
 
     /**
      * Limits under which no client times out, with few connections, frequent heartbeats, and so much time for running
      * answers at the close that a test notices who uses it.
      */
-    public static HttpServer.Limits patient() {
-        return limits(CONNECTIONS, AMPLE, Duration.ofMillis(100));
+    public static HttpServer.Limits longTimeouts() {
+        return limits(CONNECTIONS, LONG_TIMEOUT, Duration.ofMillis(100));
     }
 
-    /** Like {@link #patient()}, but with constant heartbeats. */
-    public static HttpServer.Limits lively() {
-        return limits(CONNECTIONS, AMPLE, Duration.ofNanos(100_000));
+    /** Like {@link #longTimeouts()}, but with constant heartbeats. */
+    public static HttpServer.Limits rapidHeartbeats() {
+        return limits(CONNECTIONS, LONG_TIMEOUT, Duration.ofNanos(100_000));
     }
 
     /**
-     * Like {@link #patient()}, but with time limits so short that a test can wait for them, and still long enough for a
+     * Like {@link #longTimeouts()}, but with time limits so short that a test can wait for them, and still long enough for a
      * client that has just connected on a busy machine.
      */
-    public static HttpServer.Limits impatient() {
+    public static HttpServer.Limits shortTimeouts() {
         return limits(10, Duration.ofSeconds(3), Duration.ofMillis(100));
     }
 
-    private static HttpServer.Limits limits(int connections, Duration time, Duration heartbeat) {
-        HttpServer.Limits usual = HttpServer.Limits.ofThisMachine();
+    private static HttpServer.Limits limits(int connections, Duration timeout, Duration heartbeat) {
+        HttpServer.Limits defaults = HttpServer.Limits.local();
         return new HttpServer.Limits(
                 connections,
                 connections,
-                usual.streamsOfOne(),
-                usual.endless(),
-                usual.bodies(),
-                new HttpServer.Times(time, time, heartbeat, Duration.ofSeconds(20)));
+                defaults.maxStreamsPerClient(),
+                defaults.maxUnboundedBodies(),
+                defaults.maxBoundedBodies(),
+                new HttpServer.Timeouts(timeout, timeout, heartbeat, Duration.ofSeconds(20)));
     }
 
-    public Curl.Answer curl(String... arguments) throws IOException, InterruptedException {
+    public Curl.Result curl(String... arguments) throws IOException, InterruptedException {
         return Curl.run(socket, arguments);
     }
 
@@ -104,7 +104,7 @@ public final class RunningServer implements AutoCloseable {
     /** Blocks the thread that answers a request until a test releases it. */
     public static void await(CountDownLatch latch) {
         try {
-            if (!latch.await(AMPLE.toSeconds(), TimeUnit.SECONDS)) {
+            if (!latch.await(LONG_TIMEOUT.toSeconds(), TimeUnit.SECONDS)) {
                 throw new AssertionError("nothing came");
             }
         } catch (InterruptedException e) {
@@ -117,18 +117,18 @@ public final class RunningServer implements AutoCloseable {
         for (RawClient client : clients) {
             client.close();
         }
-        server.close();
+        listener.close();
         workers.shutdownNow();
         observers.shutdownNow();
-        inspectors.shutdownNow();
+        streamPool.shutdownNow();
         awaitWorkers();
-        loops.shutdownGracefully(0, 5, TimeUnit.SECONDS).awaitUninterruptibly();
+        eventLoops.shutdownGracefully(0, 5, TimeUnit.SECONDS).awaitUninterruptibly();
         Files.deleteIfExists(directory);
     }
 
     private void awaitWorkers() {
         try {
-            if (!workers.awaitTermination(AMPLE.toSeconds(), TimeUnit.SECONDS)) {
+            if (!workers.awaitTermination(LONG_TIMEOUT.toSeconds(), TimeUnit.SECONDS)) {
                 throw new IllegalStateException("a worker is stuck");
             }
         } catch (InterruptedException e) {
