@@ -16,7 +16,7 @@ import io.etcdagent.testkit.EtcdBinaries;
 import io.etcdagent.testkit.Exposition;
 import io.etcdagent.testkit.LoopbackAddresses;
 import io.etcdagent.testkit.TestCertificates;
-import io.etcdagent.testkit.TestCertificates.Issued;
+import io.etcdagent.testkit.TestCertificates.IssuedCertificate;
 import java.io.IOException;
 import java.io.InputStream;
 import java.net.URI;
@@ -54,7 +54,7 @@ class AgentOverTlsTest {
         Path pki = Files.createDirectories(directory.resolve("ssl"));
         state = directory.resolve("state");
         authority = TestCertificates.create(directory.resolve("authority"));
-        Issued issued = authority.issue("etcd1", List.of("IP:" + range.address(1), "DNS:localhost"));
+        IssuedCertificate issued = authority.issue("etcd1", List.of("IP:" + range.address(1), "DNS:localhost"));
         Files.copy(authority.ca(), pki.resolve("ca.pem"));
         Files.copy(issued.certificate(), pki.resolve("member-node1.pem"));
         key = Files.copy(issued.key(), pki.resolve("member-node1-key.pem"));

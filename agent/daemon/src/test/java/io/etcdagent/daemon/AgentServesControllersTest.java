@@ -49,8 +49,8 @@ class AgentServesControllersTest {
     void moreThanThereIsRoomForAreBorneAndTheSocketAnswersMeanwhile(@TempDir Path directory) throws Exception {
         TestCertificates authority = TestCertificates.create(directory);
         AgentsSetup setup = AgentsSetup.of(1)
-                .serving(authority)
-                .running(SmallAgent.withHeap(48, Map.of("ETCD_AGENT_REMOTE_OBSERVE", "uri:urn:example:observer")));
+                .withRemoteAccess(authority)
+                .withProgram(SmallAgent.withHeap(48, Map.of("ETCD_AGENT_REMOTE_OBSERVE", "uri:urn:example:observer")));
         ExecutorService threads = Executors.newCachedThreadPool();
         try (TestAgents agents = TestAgents.start(setup)) {
             TestAgent agent = agents.get(0);

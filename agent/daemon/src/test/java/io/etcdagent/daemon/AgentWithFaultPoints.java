@@ -82,7 +82,7 @@ public final class AgentWithFaultPoints {
 
         @Override
         Time time() {
-            return new TestTime(() -> System.nanoTime() + points.clockAhead().toNanos());
+            return new TestTime(() -> System.nanoTime() + points.clockOffset().toNanos());
         }
 
         /** Short enough for a test to wait for. */

@@ -42,14 +42,14 @@ final class AgentsAcceptRollbackTest {
 
     @Test
     void oneCommandAcceptsEachRestoreAndOnlyThatOne() throws Exception {
-        try (TestAgents agents = TestAgents.start(AgentsSetup.of(3).embedded(AgentInThisProcess::start))) {
+        try (TestAgents agents = TestAgents.start(AgentsSetup.of(3).withEmbedded(AgentInThisProcess::start))) {
             TestAgent first = agents.get(0);
             // The snapshot holds an earlier acceptance and a running rollout, which then ends.
             first.client().acceptRollback(ACCEPT);
-            first.declare(RolloutRequest.restart("a test", null, null));
+            first.startRollout(RolloutRequest.restart("a test", null, null));
             Path snapshot = snapshot(first, "during-rollout.db");
             awaitRollout(first, RolloutState.SUCCEEDED);
-            agents.awaitNothingHeld();
+            agents.awaitIdle();
             Path later = snapshot(first, "later.db");
 
             restore(agents, List.of(snapshot, snapshot, later), "");
@@ -96,7 +96,7 @@ final class AgentsAcceptRollbackTest {
         agents.awaitHealthy();
         assertEquals(
                 OperationState.SUCCEEDED,
-                agents.get(2).carryOut(OperationKind.RESTART).state());
+                agents.get(2).runToSuccess(OperationKind.RESTART).state());
         agents.awaitHealthy();
     }
 
@@ -112,7 +112,7 @@ final class AgentsAcceptRollbackTest {
 
     private static void restore(TestAgents agents, List<Path> snapshots, String tokenSuffix) throws IOException {
         agents.all().forEach(TestAgent::terminate);
-        agents.all().forEach(TestAgent::endEtcd);
+        agents.all().forEach(TestAgent::destroyEtcd);
         Path etcdutl = EtcdBinaries.etcd().resolveSibling("etcdutl");
         for (int i = 0; i < snapshots.size(); i++) {
             TestAgent agent = agents.get(i);
@@ -133,6 +133,6 @@ final class AgentsAcceptRollbackTest {
                     "--initial-advertise-peer-urls=" + settings.getProperty("ETCD_INITIAL_ADVERTISE_PEER_URLS")));
         }
         agents.all().forEach(TestAgent::start);
-        agents.all().forEach(TestAgent::awaitAnswer);
+        agents.all().forEach(TestAgent::awaitResponding);
     }
 }

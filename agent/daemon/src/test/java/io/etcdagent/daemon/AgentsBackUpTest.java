@@ -51,9 +51,10 @@ final class AgentsBackUpTest {
 
     @Test
     void aBackupIsWhatEtcdRestoresAndIsCopiedAndOneChangedByteInItIsFound() throws Exception {
-        Path elsewhere = Files.createDirectories(agent.steps().resolveSibling("elsewhere"));
+        Path elsewhere = Files.createDirectories(agent.hookDirectory().resolveSibling("elsewhere"));
         Path directory = agent.stateDirectory().resolve("backups");
-        Commands.script(agent.steps().resolveSibling("backup.d/copy"), "cp " + directory + "/etcd-*.db " + elsewhere);
+        Commands.writeScript(
+                agent.hookDirectory().resolveSibling("backup.d/copy"), "cp " + directory + "/etcd-*.db " + elsewhere);
 
         BackupTask made = run(false);
 

@@ -17,8 +17,8 @@ import io.etcdagent.testkit.Await;
 import io.etcdagent.testkit.Etcdctl;
 import io.etcdagent.testkit.Exposition;
 import io.etcdagent.testkit.FaultPoints;
-import io.etcdagent.testkit.FollowedRollout;
 import io.etcdagent.testkit.OutageObserver;
+import io.etcdagent.testkit.RolloutTracker;
 import io.etcdagent.testkit.TestAgent;
 import io.etcdagent.testkit.TestAgents;
 import java.time.Duration;
@@ -53,7 +53,7 @@ final class AgentsCarryRolloutsOnTest {
 
     @BeforeEach
     void lookOn(OutageObserver watching) throws Exception {
-        List<TestAgent> order = FollowedRollout.foreseen(agents);
+        List<TestAgent> order = RolloutTracker.plannedOrder(agents);
         first = order.get(0);
         second = order.get(1);
         last = order.get(2);
@@ -63,18 +63,18 @@ final class AgentsCarryRolloutsOnTest {
 
     @Test
     void everyMemberIsRestartedOnceAndWhoeverLeadsByThenIsLast() throws Exception {
-        List<Exposition> before = agents.all().stream().map(TestAgent::numbers).toList();
+        List<Exposition> before = agents.all().stream().map(TestAgent::metrics).toList();
         points.arm("etcd-stop.after");
-        FollowedRollout rollout = FollowedRollout.restart(agents, last, first, second, last);
+        RolloutTracker rollout = RolloutTracker.restart(agents, last, first, second, last);
         points.awaitReached();
-        assertTrue(first.numbers().value("etcd_agent_lock_held_seconds") > 0);
+        assertTrue(first.metrics().value("etcd_agent_lock_held_seconds") > 0);
 
         Await.until("leadership has moved to " + second.name(), SOON, () -> {
-            if (!second.leads()) {
+            if (!second.isLeader()) {
                 String next = String.valueOf(second.client().health().node().memberId());
                 new Etcdctl(last.endpoint()).run("move-leader", next);
             }
-            return second.leads();
+            return second.isLeader();
         });
         // Only then does the rollout continue, so that the new order decides and not the original one.
         rollout.await(
@@ -89,7 +89,7 @@ final class AgentsCarryRolloutsOnTest {
             Await.until(
                     agent.name() + " has counted its restart",
                     SOON,
-                    agent::numbers,
+                    agent::metrics,
                     now -> restarts(now) == restarts(then) + 1);
         }
     }
@@ -99,9 +99,9 @@ final class AgentsCarryRolloutsOnTest {
     }
 
     /** Restarts the first member, and holds its agent after it has found all gates open. */
-    private FollowedRollout restartOfFirstHeldAtItsGates() throws Exception {
+    private RolloutTracker restartOfFirstHeldAtItsGates() throws Exception {
         points.arm("check.after");
-        FollowedRollout rollout = FollowedRollout.restart(agents, last, first);
+        RolloutTracker rollout = RolloutTracker.restart(agents, last, first);
         points.awaitReached();
         return rollout;
     }
@@ -111,7 +111,7 @@ final class AgentsCarryRolloutsOnTest {
         first.terminate();
         first.start(Map.of("PATIENCE_SECONDS", "1"));
         agents.awaitHealthy();
-        FollowedRollout rollout = restartOfFirstHeldAtItsGates();
+        RolloutTracker rollout = restartOfFirstHeldAtItsGates();
         second.killEtcd(observer);
         points.disarm();
 
@@ -119,13 +119,13 @@ final class AgentsCarryRolloutsOnTest {
 
         assertTrue(paused.message().contains("others-healthy"), paused.message());
         assertTrue(paused.message().contains(second.name()), paused.message());
-        RolloutMemberView refused = FollowedRollout.of(first, paused);
+        RolloutMemberView refused = RolloutTracker.memberView(first, paused);
         assertEquals(RolloutMemberState.FAILED, refused.state());
         assertTrue(isHeldUpBy("others-healthy", refused), refused.gates().toString());
         assertEquals(List.of(), observer.stoppedMembers());
         last.client().abortRollout(new RolloutChangeRequest(rollout.id(), "the test is over"));
-        second.carryOut(OperationKind.START);
-        first.startAnew();
+        second.runToSuccess(OperationKind.START);
+        first.restart();
     }
 
     private static boolean isHeldUpBy(String gate, RolloutMemberView member) {
@@ -135,7 +135,7 @@ final class AgentsCarryRolloutsOnTest {
     @Test
     void aMemberThatSomebodyElseRestartedMeanwhileIsNotTakenForDone() throws Exception {
         points.arm("queue.after");
-        FollowedRollout rollout = FollowedRollout.restart(agents, second, first);
+        RolloutTracker rollout = RolloutTracker.restart(agents, second, first);
         points.awaitReached();
         // As an operator's "etcdctl lock" does.
         Etcdctl etcdctl = new Etcdctl(last.endpoint());
@@ -170,7 +170,7 @@ final class AgentsCarryRolloutsOnTest {
 
     @Test
     void aMemberThatJoinsIsLeftAloneAndNothingIsStoppedWhileItIsALearner() throws Exception {
-        FollowedRollout rollout = restartOfFirstHeldAtItsGates();
+        RolloutTracker rollout = restartOfFirstHeldAtItsGates();
         Etcdctl etcdctl = new Etcdctl(last.endpoint());
         String joined = etcdctl.addLearner("newcomer", "http://127.0.0.9:2380", SOON);
         rollout.await(

@@ -36,18 +36,19 @@ final class AgentsCheckNextStartTest {
         try (TestAgents agents = TestAgents.start(AgentsSetup.of(1))) {
             TestAgent agent = agents.get(0);
             Path data = agent.dataDirectory().resolve("member");
-            Commands.script(agent.steps().resolve("copy"), "cp -a " + data + " " + data + ".old");
-            Commands.script(
-                    agent.steps().resolve("revert"), "mv " + data + " " + data + ".new && mv " + data + ".old " + data);
+            Commands.writeScript(agent.hookDirectory().resolve("copy"), "cp -a " + data + " " + data + ".old");
+            Commands.writeScript(
+                    agent.hookDirectory().resolve("revert"),
+                    "mv " + data + " " + data + ".new && mv " + data + ".old " + data);
             OperationRequest restart = request(OperationKind.RESTART).withAllowOutage(true);
             assertEquals(
                     OperationState.SUCCEEDED,
-                    agent.end(agent.order(restart.withHook("copy"))).state());
+                    agent.awaitResult(agent.submit(restart.withHook("copy"))).state());
             for (int i = 0; i < 40; i++) {
                 new Etcdctl(agent.endpoint()).run("put", "/lost/" + i, "x");
             }
 
-            OperationView ended = agent.end(agent.order(restart.withHook("revert")));
+            OperationView ended = agent.awaitResult(agent.submit(restart.withHook("revert")));
 
             assertEquals(OperationState.FAILED, ended.state(), ended::toString);
             assertTrue(StartGates.isMismatch(ended.gates()), ended::toString);
@@ -58,10 +59,10 @@ final class AgentsCheckNextStartTest {
     void aStartThatKeepsFailingIsReportedLongBeforeItsTimeoutAndRetried() throws Exception {
         try (TestAgents agents = TestAgents.start(AgentsSetup.of(3))) {
             TestAgent agent = agents.followers().get(0);
-            agent.carryOut(OperationKind.STOP);
-            agent.startInsteadOfEtcd(Path.of("/bin/false"));
+            agent.runToSuccess(OperationKind.STOP);
+            agent.replaceEtcdBinary(Path.of("/bin/false"));
 
-            String start = agent.order(request(OperationKind.START));
+            String start = agent.submit(request(OperationKind.START));
             OperationView ended = Await.until(
                     "the start has failed",
                     SOON,
@@ -69,8 +70,8 @@ final class AgentsCheckNextStartTest {
                     view -> view.state() == OperationState.FAILED);
 
             assertTrue(ended.gates().stream().anyMatch(gate -> gate.is(GateId.UNIT_ACTIVE)), ended::toString);
-            agent.startEtcdAgain();
-            agents.awaitNothingHeld();
+            agent.restoreEtcdBinary();
+            agents.awaitIdle();
             agents.awaitHealthy();
         }
     }

@@ -75,18 +75,18 @@ final class AgentsClearAlarmsTest {
     void startAgents() {
         agents = TestAgents.start(AgentsSetup.of(3)
                 .withEtcd(Map.of("ETCD_QUOTA_BACKEND_BYTES", Long.toString(QUOTA)))
-                .embedded(AgentInThisProcess::start));
+                .withEmbedded(AgentInThisProcess::start));
     }
 
     /** Makes sure that the next test begins with an empty cluster that accepts writes. */
     @AfterEach
     void outOfNoSpace() throws AgentException {
-        agents.all().forEach(TestAgent::awaitAnswer);
+        agents.all().forEach(TestAgent::awaitResponding);
         if (!alarms().isEmpty()) {
             etcdctl().run("del", "--prefix", "/fill");
             assertEquals(OperationState.SUCCEEDED, clear(agents.get(0)).state());
         }
-        agents.awaitNothingHeld();
+        agents.awaitIdle();
     }
 
     @AfterAll
@@ -153,7 +153,7 @@ final class AgentsClearAlarmsTest {
     }
 
     private static OperationView clear(TestAgent agent) throws AgentException {
-        return agent.end(agent.order(request(false)));
+        return agent.awaitResult(agent.submit(request(false)));
     }
 
     private static void assertRefusedBy(String rule, OperationView ended) {
@@ -186,7 +186,7 @@ final class AgentsClearAlarmsTest {
                                     check.id().equals(Check.QUOTA_USE.id()) && check.state() != CheckState.OK));
             assertADryRunSaysWhatWouldBeDoneAndDoesNothing(asked);
 
-            List<OperationEvent> events = asked.follow(asked.order(request(false)));
+            List<OperationEvent> events = asked.follow(asked.submit(request(false)));
 
             OperationView ended = events.get(events.size() - 1).operation();
             assertEquals(OperationState.SUCCEEDED, ended.state(), ended.message());
@@ -206,14 +206,14 @@ final class AgentsClearAlarmsTest {
                 assertTrue(connections.to(agent.endpoint()).status(SOON).dbSize() < QUOTA / 2, agent.name());
             }
             writers.awaitMore(5, SOON);
-            assertEquals(List.of(), writers.endAndFindLost());
+            assertEquals(List.of(), writers.stopAndFindLostWrites());
         }
     }
 
     private void assertADryRunSaysWhatWouldBeDoneAndDoesNothing(TestAgent agent) throws AgentException {
         List<AlarmView> before = alarms();
         long revision = etcdctl().revision();
-        String said = agent.follow(agent.order(request(true))).stream()
+        String said = agent.follow(agent.submit(request(true))).stream()
                 .map(event -> event.operation().message())
                 .collect(Collectors.joining("\n"));
         assertTrue(said.contains("compact the history before revision " + revision), said);
@@ -280,7 +280,7 @@ final class AgentsClearAlarmsTest {
         FaultPoints points = FaultPoints.of(killed);
         points.arm("defragment.after");
         AgentWithFaultPoints.startAsProgram(killed);
-        killed.order(request(false));
+        killed.submit(request(false));
         points.awaitReached();
         assertThrows(
                 EtcdException.class, () -> member().commit(Transaction.begin().put("/put", ""), SOON));
@@ -304,7 +304,7 @@ final class AgentsClearAlarmsTest {
     void membersWithUnknownDiskSpaceAreDefragmentedOnlyByTheirOwnAgents() throws Exception {
         fillWithHistory();
         for (TestAgent agent : List.of(agents.get(1), agents.get(2))) {
-            agent.startAnew();
+            agent.restart();
             agent.awaitReady();
         }
 
@@ -332,7 +332,7 @@ final class AgentsClearAlarmsTest {
     void aQuotaThatIsRaisedUnderTheAlarmCounts() throws Exception {
         try (TestAgents single = TestAgents.start(AgentsSetup.of(1)
                 .withEtcd(Map.of("ETCD_QUOTA_BACKEND_BYTES", Long.toString(QUOTA)))
-                .embedded(AgentInThisProcess::start))) {
+                .withEmbedded(AgentInThisProcess::start))) {
             TestAgent agent = single.get(0);
             EtcdConnection member = connections.to(agent.endpoint());
             assertThrows(EtcdException.class, () -> {
@@ -349,9 +349,9 @@ final class AgentsClearAlarmsTest {
             Files.writeString(
                     wrapper, "#!/bin/sh\nexport " + setting.group() + "\nexec " + EtcdBinaries.etcd() + " \"$@\"\n");
             assertTrue(wrapper.toFile().setExecutable(true));
-            agent.startInsteadOfEtcd(wrapper);
-            agent.endEtcd();
-            agent.carryOut(OperationKind.START);
+            agent.replaceEtcdBinary(wrapper);
+            agent.destroyEtcd();
+            agent.runToSuccess(OperationKind.START);
 
             assertEquals(OperationState.SUCCEEDED, clear(agent).state());
             member.commit(Transaction.begin().put("/more", VALUE), SOON);

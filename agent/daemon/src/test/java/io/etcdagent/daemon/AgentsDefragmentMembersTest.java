@@ -53,7 +53,7 @@ final class AgentsDefragmentMembersTest {
         try (OutageObserver observer = OutageObserver.ofAgents(agents.all());
                 Workload writers = Workload.start(
                         agents.all().stream().map(TestAgent::endpoint).toList(), 2)) {
-            List<OperationEvent> events = leader.follow(leader.order(OperationKind.DEFRAGMENT));
+            List<OperationEvent> events = leader.follow(leader.submit(OperationKind.DEFRAGMENT));
 
             OperationView ended = events.get(events.size() - 1).operation();
             assertEquals(OperationState.SUCCEEDED, ended.state(), ended.message());
@@ -73,10 +73,10 @@ final class AgentsDefragmentMembersTest {
             DbSizeChange space = Objects.requireNonNull(ended.dbSize());
             assertTrue(space.bytesAfter() < space.bytesBefore() / 2, space.toString());
             writers.awaitMore(5, SOON);
-            assertEquals(List.of(), writers.endAndFindLost());
+            assertEquals(List.of(), writers.stopAndFindLostWrites());
             assertEquals(List.of(), observer.outages());
         }
-        assertFalse(leader.leads());
+        assertFalse(leader.isLeader());
         assertTrue(size(other) >= othersSize, "only the member that was asked is defragmented");
     }
 
@@ -86,16 +86,16 @@ final class AgentsDefragmentMembersTest {
         TestAgent broken = agents.followers().get(1);
         FaultPoints points = FaultPoints.of(asked);
         points.arm("defragment.after");
-        String operation = asked.order(OperationKind.DEFRAGMENT);
+        String operation = asked.submit(OperationKind.DEFRAGMENT);
         points.awaitReached();
-        broken.endEtcd();
+        broken.destroyEtcd();
         points.release();
 
-        OperationView ended = asked.end(operation);
+        OperationView ended = asked.awaitResult(operation);
         assertEquals(OperationState.REFUSED, ended.state(), ended.message());
         assertTrue(ended.message().contains("nothing was done: blocked by "), ended.message());
         assertEquals(null, asked.client().lock().disruption());
-        broken.carryOut(OperationKind.START);
+        broken.runToSuccess(OperationKind.START);
     }
 
     @Test
@@ -104,12 +104,12 @@ final class AgentsDefragmentMembersTest {
         TestAgent agent = agents.followers().get(0);
         FaultPoints points = FaultPoints.of(agent);
         points.arm("verify.before");
-        String operation = agent.order(OperationKind.DEFRAGMENT);
+        String operation = agent.submit(OperationKind.DEFRAGMENT);
         points.awaitReached();
-        agent.endEtcd();
+        agent.destroyEtcd();
         points.release();
 
-        OperationView ended = agent.end(operation);
+        OperationView ended = agent.awaitResult(operation);
         assertEquals(OperationState.SUCCEEDED, ended.state(), ended.message());
         assertTrue(agent.etcd().isPresent());
         assertEquals(null, agent.client().lock().disruption());

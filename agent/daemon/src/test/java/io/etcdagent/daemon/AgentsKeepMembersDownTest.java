@@ -40,10 +40,10 @@ final class AgentsKeepMembersDownTest {
 
     @Test
     void aStoppedMemberStaysDownAndNoOtherIsStoppedUntilItIsStarted() throws Exception {
-        String stop = agent.carryOut(OperationKind.STOP).id();
+        String stop = agent.runToSuccess(OperationKind.STOP).id();
         assertEquals(Optional.empty(), agent.etcd());
         startAgentAnew();
-        agent.awaitWords("kept down on purpose");
+        agent.awaitPendingWork("kept down on purpose");
         assertEquals(Optional.empty(), agent.etcd());
 
         DisruptionView record = other.client().lock().disruption();
@@ -52,15 +52,15 @@ final class AgentsKeepMembersDownTest {
         assertEquals(Phase.HOOK, record.phase());
 
         // Refused at once and not queued until the member is started, because nobody would expect the restart then.
-        assertRefused(() -> other.order(OperationKind.RESTART), "has been kept down on purpose since");
-        assertRefused(() -> agent.order(OperationKind.RESTART), "etcd-agentctl start");
+        assertRefused(() -> other.submit(OperationKind.RESTART), "has been kept down on purpose since");
+        assertRefused(() -> agent.submit(OperationKind.RESTART), "etcd-agentctl start");
         assertRefused(() -> unlock(agent, "another", true), "not to another");
         assertRefused(() -> unlock(agent, stop, false), "start it again with: etcd-agentctl start");
         assertRefused(() -> unlock(other, stop, false), "run this on");
         assertNull(unlock(other, stop, true).disruption());
         assertEquals(Optional.empty(), agent.etcd());
 
-        agent.carryOut(OperationKind.START);
+        agent.runToSuccess(OperationKind.START);
         assertTrue(agent.etcd().isPresent());
         assertRefused(() -> unlock(agent, stop, false), "there is no disruption record");
     }
@@ -68,39 +68,39 @@ final class AgentsKeepMembersDownTest {
     /** A boot or a package upgrade may start it. Here a restarted agent that has lost its journal does. */
     @Test
     void aMemberThatSomebodyElseStartsKeepsItsRecordUntilStartVerifiesIt() throws Exception {
-        agent.carryOut(OperationKind.STOP);
+        agent.runToSuccess(OperationKind.STOP);
         agent.terminate();
         Path journal = agent.stateDirectory().resolve("operation.json");
         Files.move(journal, journal.resolveSibling("operation.json.aside"), REPLACE_EXISTING);
         agent.start();
 
-        agent.awaitWords("somebody else started it");
+        agent.awaitPendingWork("somebody else started it");
         assertTrue(agent.etcd().isPresent());
         assertNotNull(other.client().lock().disruption());
 
-        agent.carryOut(OperationKind.START);
+        agent.runToSuccess(OperationKind.START);
     }
 
     @Test
     void aMemberWhoseHostMayBeRebootedRunsOnAndHoldsTheOthersUpUntilAStart() throws Exception {
         long before = agent.etcd().orElseThrow().pid();
-        String lock = agent.carryOut(OperationKind.REBOOT_LOCK).id();
+        String lock = agent.runToSuccess(OperationKind.REBOOT_LOCK).id();
         // An upgrade before the reboot restarts the agent.
         startAgentAnew();
 
-        agent.awaitWords("ready for a reboot of its host");
-        assertRefused(() -> agent.order(OperationKind.RESTART), "etcd-agentctl reboot-lock release");
+        agent.awaitPendingWork("ready for a reboot of its host");
+        assertRefused(() -> agent.submit(OperationKind.RESTART), "etcd-agentctl reboot-lock release");
         assertRefused(() -> unlock(agent, lock, false), "reboot-lock release");
         assertNotNull(other.client().lock().disruption());
 
-        agent.carryOut(OperationKind.START);
+        agent.runToSuccess(OperationKind.START);
         assertNull(other.client().lock().disruption());
         assertEquals(before, agent.etcd().orElseThrow().pid());
     }
 
     /** An agent that has just started does not know its cluster yet, and refuses all that concerns the lock. */
     private void startAgentAnew() {
-        agent.startAnew();
+        agent.restart();
         Await.until(
                 agent.name() + " can read the lock",
                 Duration.ofSeconds(10),

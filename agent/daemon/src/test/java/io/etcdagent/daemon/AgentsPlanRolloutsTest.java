@@ -39,8 +39,8 @@ final class AgentsPlanRolloutsTest {
         TestAgent leader = agents.leader();
         String before = etcdctl.run("get", "--prefix", ROLLOUTS);
 
-        RolloutView plan = agents.get(1).declare(request(null, true));
-        RolloutView ofOlderOnes = agents.get(1).declare(request("3.0.0", true));
+        RolloutView plan = agents.get(1).startRollout(request(null, true));
+        RolloutView ofOlderOnes = agents.get(1).startRollout(request("3.0.0", true));
 
         assertEquals(RolloutState.PLANNED, plan.state());
         assertEquals(leader.name(), plan.members().get(2).name());
@@ -62,9 +62,9 @@ final class AgentsPlanRolloutsTest {
         etcdctl.run("put", ROLLOUTS + "of-the-future", record);
         etcdctl.run("put", ROLLOUTS + "current", "{\"version\":1,\"id\":\"of-the-future\"}");
 
-        agents.get(0).awaitWords("of-the-future has version 3");
+        agents.get(0).awaitPendingWork("of-the-future has version 3");
         AgentProblemException refused =
-                assertThrows(AgentProblemException.class, () -> agents.get(0).declare(request(null, false)));
+                assertThrows(AgentProblemException.class, () -> agents.get(0).startRollout(request(null, false)));
         assertEquals(503, refused.problem().status());
         assertEquals(record, etcdctl.values(ROLLOUTS + "of-the-future").strip());
 
@@ -80,10 +80,10 @@ final class AgentsPlanRolloutsTest {
         missing.terminate();
 
         AgentProblemException refused =
-                assertThrows(AgentProblemException.class, () -> agents.get(0).declare(request(null, false)));
+                assertThrows(AgentProblemException.class, () -> agents.get(0).startRollout(request(null, false)));
         // As right after all agents were installed.
         missing.start();
-        RolloutView plan = agents.get(0).declare(request(null, true));
+        RolloutView plan = agents.get(0).startRollout(request(null, true));
 
         assertEquals(
                 List.of("every-agent-present"),

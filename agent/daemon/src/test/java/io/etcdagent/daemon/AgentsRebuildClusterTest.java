@@ -53,7 +53,7 @@ final class AgentsRebuildClusterTest {
 
     @BeforeEach
     void startAgents() {
-        agents = TestAgents.start(AgentsSetup.of(3).embedded(AgentInThisProcess::start));
+        agents = TestAgents.start(AgentsSetup.of(3).withEmbedded(AgentInThisProcess::start));
         first = agents.get(0);
         second = agents.get(1);
         third = agents.get(2);
@@ -71,16 +71,16 @@ final class AgentsRebuildClusterTest {
         loseDisk(second);
         loseDisk(third);
 
-        OperationView misnamed = first.end(first.order(rebuild("another cluster")));
+        OperationView misnamed = first.awaitResult(first.submit(rebuild("another cluster")));
         assertEquals(OperationState.REFUSED, misnamed.state(), misnamed.message());
         assertRefusedBy(rebuild(clusterName()).withOverrides(List.of()), "members-lost");
-        assertSucceeded(first.end(ordered(first, rebuild(clusterName()))));
+        assertSucceeded(first.awaitResult(ordered(first, rebuild(clusterName()))));
         assertEquals("a value", valueAt(first));
         assertEquals(1, members());
-        second.startEtcdAgain();
+        second.restoreEtcdBinary();
         assertADryRunLeavesItInItsCluster(second);
 
-        assertSucceeded(second.end(ordered(second, recover(false))));
+        assertSucceeded(second.awaitResult(ordered(second, recover(false))));
         assertEquals("a value", valueAt(second));
         assertEquals(2, members());
     }
@@ -95,14 +95,14 @@ final class AgentsRebuildClusterTest {
         third.breakEtcd();
         FaultPoints points = FaultPoints.of(first);
         points.arm("start.before");
-        String held = first.order(rebuild(clusterName()));
+        String held = first.submit(rebuild(clusterName()));
         points.awaitReached();
-        second.startEtcdAgain();
+        second.restoreEtcdBinary();
 
-        assertSucceeded(second.end(
+        assertSucceeded(second.awaitResult(
                 ordered(second, overriding(rebuild(clusterName()), "members-lost", "wal-applied", "latest-data"))));
         points.disarm();
-        OperationView ended = first.end(held);
+        OperationView ended = first.awaitResult(held);
 
         assertEquals(OperationState.FAILED, ended.state(), ended.message());
         assertTrue(ended.message().contains("there is another cluster"), ended.message());
@@ -112,7 +112,7 @@ final class AgentsRebuildClusterTest {
                     SOON,
                     () -> {
                         // Without a request it looks for other clusters only once a minute.
-                        agent.end(agent.order(rebuild(clusterName()).withDryRun(true)));
+                        agent.awaitResult(agent.submit(rebuild(clusterName()).withDryRun(true)));
                         return agent.client().health().checks();
                     },
                     checks -> checks.stream()
@@ -130,7 +130,7 @@ final class AgentsRebuildClusterTest {
         third.breakEtcd();
         FaultPoints points = FaultPoints.of(first);
         points.arm("move-aside.before");
-        first.order(rebuild(clusterName()));
+        first.submit(rebuild(clusterName()));
         points.awaitReached();
         first.kill();
         points.disarm();
@@ -160,7 +160,7 @@ final class AgentsRebuildClusterTest {
     @Tag("long")
     void aRecoveryThatLosesTheQuorumHalfWayMakesRoomForARebuildFromItsSnapshot() throws Exception {
         AgentWithFaultPoints.startAsProgram(first);
-        first.endEtcd();
+        first.destroyEtcd();
         FaultPoints points = FaultPoints.of(first);
         points.arm("add.after");
         String recovery = ordered(first, recover(false).withOverrides(List.of("data-unusable")));
@@ -172,7 +172,7 @@ final class AgentsRebuildClusterTest {
         first.start();
 
         Path snapshot = first.stateDirectory().resolve("snapshots").resolve(recovery + ".db");
-        assertSucceeded(first.end(ordered(
+        assertSucceeded(first.awaitResult(ordered(
                 first, overriding(rebuild(clusterName(), snapshot.toString()), "members-lost", "latest-data"))));
 
         assertEquals("a value", valueAt(first));
@@ -186,7 +186,7 @@ final class AgentsRebuildClusterTest {
         second.breakEtcd();
         third.breakEtcd();
         OperationRequest request = overriding(rebuild(clusterName(), backup), "members-lost", "latest-data");
-        assertSucceeded(first.end(ordered(first, request)));
+        assertSucceeded(first.awaitResult(ordered(first, request)));
         Etcdctl etcd = new Etcdctl(first.endpoint());
         write(first, 20);
         long served = etcd.revision();
@@ -196,18 +196,18 @@ final class AgentsRebuildClusterTest {
         loseDisk(first);
         Files.delete(first.stateDirectory().resolve("members.json"));
         Files.deleteIfExists(first.stateDirectory().resolve("high-water.json"));
-        first.startInsteadOfEtcd(failingEtcdBesideItsTools());
+        first.replaceEtcdBinary(failingEtcdBesideItsTools());
         first.start();
         Await.until(
                 "its etcd has failed",
                 SOON,
                 () -> first.client().health().node().unit().activeState().matches("failed|inactive"));
-        first.startEtcdAgain();
-        OperationView ended = first.end(ordered(first, request));
+        first.restoreEtcdBinary();
+        OperationView ended = first.awaitResult(ordered(first, request));
 
         assertSucceeded(ended);
         assertFalse(ended.message().contains("old data"), ended.message());
-        if (EtcdBinaries.minor() < 5 && etcd.revision() < served) {
+        if (EtcdBinaries.minorVersion() < 5 && etcd.revision() < served) {
             assertTrue(ended.message().contains("kube-apiserver"), ended.message());
             return;
         }
@@ -230,19 +230,19 @@ final class AgentsRebuildClusterTest {
         second.breakEtcd();
         third.breakEtcd();
         assertRefusedBy(request, "latest-data");
-        assertSucceeded(first.end(ordered(first, overriding(request, "latest-data"))));
+        assertSucceeded(first.awaitResult(ordered(first, overriding(request, "latest-data"))));
 
-        second.startEtcdAgain();
+        second.restoreEtcdBinary();
         String oldCluster = second.client().health().cluster().id();
         String learner = new Etcdctl(first.endpoint()).addLearner("other", "http://127.0.0.1:1", SOON);
         assertEquals(
                 OperationState.REFUSED,
-                second.end(ordered(second, recover(false))).state());
+                second.awaitResult(ordered(second, recover(false))).state());
         assertEquals(oldCluster, second.client().health().cluster().id());
         assertTrue(entries(second.stateDirectory()).stream().noneMatch(name -> name.contains(oldCluster)));
         new Etcdctl(first.endpoint()).removeMember(learner, SOON);
 
-        OperationView joined = second.end(ordered(second, recover(false)));
+        OperationView joined = second.awaitResult(ordered(second, recover(false)));
         assertSucceeded(joined);
         assertTrue(joined.message().contains("newer than what the rebuild took"), joined.message());
         assertEquals(2, members());
@@ -275,7 +275,7 @@ final class AgentsRebuildClusterTest {
         Path backend = first.dataDirectory().resolve("member/snap/db");
         Path earlier = first.stateDirectory().resolve("backups").resolve(backUp());
         write(first, 5);
-        first.endEtcd();
+        first.destroyEtcd();
         write(second, 5);
         awaitHighWaterMark(second);
         second.breakEtcd();
@@ -299,7 +299,7 @@ final class AgentsRebuildClusterTest {
         third.breakEtcd();
         FaultPoints points = FaultPoints.of(first);
         points.arm("move-aside.after");
-        String operation = first.order(overriding(rebuild(clusterName()), "latest-data"));
+        String operation = first.submit(overriding(rebuild(clusterName()), "latest-data"));
         points.awaitReached();
         first.kill();
         points.disarm();
@@ -308,8 +308,8 @@ final class AgentsRebuildClusterTest {
         Path journal = first.stateDirectory().resolve("operation.json");
         Path aside = Files.move(journal, journal.resolveSibling("aside"));
         first.start();
-        second.startEtcdAgain();
-        second.startAnew();
+        second.restoreEtcdBinary();
+        second.restart();
         Await.until("the quorum is back", SOON, () -> valueAt(first).equals("a value"));
         new Etcdctl(first.endpoint()).run("put", "/kept", "acknowledged later");
         first.terminate();
@@ -321,7 +321,7 @@ final class AgentsRebuildClusterTest {
                 SOON,
                 () -> entries(first.dataDirectory()).stream().noneMatch(name -> name.startsWith("restored")));
         assertEquals(List.of("member"), entries(first.dataDirectory()));
-        assertEquals(OperationState.FAILED, first.end(operation).state());
+        assertEquals(OperationState.FAILED, first.awaitResult(operation).state());
         assertEquals("acknowledged later", valueAt(first));
         assertEquals(3, members());
         first.awaitReady();
@@ -334,11 +334,11 @@ final class AgentsRebuildClusterTest {
             Files.createSymbolicLink(
                     directory.resolve(tool), EtcdBinaries.etcd().resolveSibling(tool));
         }
-        return Commands.script(directory.resolve("etcd"), "exit 1");
+        return Commands.writeScript(directory.resolve("etcd"), "exit 1");
     }
 
     private void assertRefusedBy(OperationRequest request, String... gates) throws AgentException {
-        OperationView ended = first.end(ordered(first, request));
+        OperationView ended = first.awaitResult(ordered(first, request));
         assertEquals(OperationState.REFUSED, ended.state(), ended.message());
         assertEquals(
                 List.of(gates),
@@ -428,7 +428,10 @@ final class AgentsRebuildClusterTest {
      */
     private static String ordered(TestAgent agent, OperationRequest request) {
         return Await.until(
-                agent.name() + " takes the order", SOON, () -> agent.order(request), operation -> !operation.isEmpty());
+                agent.name() + " takes the order",
+                SOON,
+                () -> agent.submit(request),
+                operation -> !operation.isEmpty());
     }
 
     private static OperationRequest recover(boolean dryRun) {
@@ -441,7 +444,7 @@ final class AgentsRebuildClusterTest {
     private static void assertADryRunLeavesItInItsCluster(TestAgent agent) throws AgentException {
         String cluster = agent.client().health().cluster().id();
 
-        OperationView ended = agent.end(ordered(agent, recover(true)));
+        OperationView ended = agent.awaitResult(ordered(agent, recover(true)));
 
         assertSucceeded(ended);
         assertFalse(ended.gates().isEmpty(), "the gates are checked in the rebuilt cluster");

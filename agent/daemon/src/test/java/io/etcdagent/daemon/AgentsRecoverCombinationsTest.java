@@ -57,7 +57,7 @@ final class AgentsRecoverCombinationsTest {
 
             assertEquals(OperationState.SUCCEEDED, second.state(), second.message());
             awaitVoters(etcdctl, 5);
-            agents.awaitNothingHeld();
+            agents.awaitIdle();
             for (TestAgent agent : lost) {
                 assertTrue(new Etcdctl(agent.endpoint()).keys("/kept").contains("/kept"));
             }
@@ -96,7 +96,7 @@ final class AgentsRecoverCombinationsTest {
                             step.substring(step.indexOf("ETCDCTL_"))
                                     .replace(" etcdctl ", " " + EtcdBinaries.etcdctl() + " ")));
                 } else if (step.endsWith("etcd-agentctl alarms clear")) {
-                    OperationView cleared = healthy.end(healthy.order(OperationKind.CLEAR_ALARM));
+                    OperationView cleared = healthy.awaitResult(healthy.submit(OperationKind.CLEAR_ALARM));
                     assertEquals(OperationState.SUCCEEDED, cleared.state(), cleared.message());
                 } else if (step.endsWith("etcd-agentctl recover")) {
                     OperationView recovered = recover(lost);
@@ -110,7 +110,7 @@ final class AgentsRecoverCombinationsTest {
             if (alarms.contains("NOSPACE")) {
                 assertEquals(
                         "no-space", lost.client().diagnosis().findings().get(0).id());
-                OperationView cleared = lost.end(lost.order(OperationKind.CLEAR_ALARM));
+                OperationView cleared = lost.awaitResult(lost.submit(OperationKind.CLEAR_ALARM));
                 assertEquals(OperationState.SUCCEEDED, cleared.state(), cleared.message());
             }
             assertFalse(etcdctl.run("alarm", "list").contains("NOSPACE"));
@@ -155,18 +155,18 @@ final class AgentsRecoverCombinationsTest {
         try (TestAgents agents = TestAgents.start(AgentsSetup.of(3))) {
             Etcdctl etcdctl = new Etcdctl(agents.leader().endpoint());
             TestAgent stray = agents.followers().get(0);
-            agents.makeClusterAnew(stray);
+            agents.recreateCluster(stray);
             Await.until(
                     "it has a WAL",
                     TIMEOUT,
                     () -> Files.exists(stray.dataDirectory().resolve("member/wal")));
-            stray.endEtcd();
+            stray.destroyEtcd();
 
             assertEquals(
                     "stray-member", stray.client().diagnosis().findings().get(0).id());
-            assertThrows(AgentException.class, () -> stray.order(RECOVER), "its writes are lost only on request");
-            OperationView recovered =
-                    stray.end(stray.order(RECOVER.withReason("stray").withOverrides(List.of("data-unusable"))));
+            assertThrows(AgentException.class, () -> stray.submit(RECOVER), "its writes are lost only on request");
+            OperationView recovered = stray.awaitResult(
+                    stray.submit(RECOVER.withReason("stray").withOverrides(List.of("data-unusable"))));
 
             assertEquals(OperationState.SUCCEEDED, recovered.state(), recovered.message());
             awaitVoters(etcdctl, 3);
@@ -183,14 +183,14 @@ final class AgentsRecoverCombinationsTest {
     }
 
     private static void loseDisk(TestAgent agent) {
-        agent.endEtcd();
+        agent.destroyEtcd();
         FileTree.delete(agent.dataDirectory().resolve("member"));
     }
 
     /** Retries until the request is accepted, because an agent may not have noticed a change yet. */
     private static OperationView recover(TestAgent agent) throws Exception {
-        return agent.end(
-                Await.until(agent.name() + " accepts", TIMEOUT, () -> agent.order(RECOVER), id -> !id.isEmpty()));
+        return agent.awaitResult(
+                Await.until(agent.name() + " accepts", TIMEOUT, () -> agent.submit(RECOVER), id -> !id.isEmpty()));
     }
 
     private static void awaitVoters(Etcdctl etcdctl, int count) {

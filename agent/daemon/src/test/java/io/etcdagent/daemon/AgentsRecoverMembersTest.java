@@ -79,7 +79,7 @@ final class AgentsRecoverMembersTest {
     @Test
     void aMemberThatAnOperatorHasStoppedIsReplacedUnderLoadAndItsDataIsKept() throws Exception {
         String before = memberId();
-        broken.carryOut(OperationKind.STOP);
+        broken.runToSuccess(OperationKind.STOP);
         assertADryRunTellsThePlanAndChangesNothing();
         List<URI> others = agents.all().stream()
                 .filter(agent -> agent != broken)
@@ -111,7 +111,7 @@ final class AgentsRecoverMembersTest {
                             .distinct()
                             .toList());
             writers.awaitMore(5, SOON);
-            assertEquals(List.of(), writers.endAndFindLost());
+            assertEquals(List.of(), writers.stopAndFindLostWrites());
             Path kept = kept().stream()
                     .filter(moved -> moved.getFileName().toString().startsWith("member.removed-" + before + "-"))
                     .findFirst()
@@ -172,8 +172,8 @@ final class AgentsRecoverMembersTest {
                 "#!/bin/sh\n[ $# = 0 ] && [ \"$ETCD_DATA_DIR\" = '%s' ] && exit 1\nexec '%s' \"$@\"\n"
                         .formatted(broken.dataDirectory(), EtcdBinaries.etcd()));
         Files.setPosixFilePermissions(program, PosixFilePermissions.fromString("rwx------"));
-        broken.startInsteadOfEtcd(program);
-        broken.endEtcd();
+        broken.replaceEtcdBinary(program);
+        broken.destroyEtcd();
     }
 
     /** The agent, which has fault points, begins a recovery and is killed at this point. */
@@ -189,14 +189,14 @@ final class AgentsRecoverMembersTest {
     /** Restarts the agent, and waits until it has finished the recovery. */
     private void finish() {
         broken.start();
-        broken.awaitAnswer();
-        agents.awaitNothingHeld();
+        broken.awaitResponding();
+        agents.awaitIdle();
     }
 
     private void startAs(AgentProgram program) {
         broken.terminate();
         broken.start(program);
-        broken.awaitAnswer();
+        broken.awaitResponding();
     }
 
     /**
@@ -214,7 +214,7 @@ final class AgentsRecoverMembersTest {
         for (String point : List.of("snapshot.after", "record.after", "remove.before")) {
             recoverAndKillAt(point);
             broken.start(HELD);
-            broken.awaitAnswer();
+            broken.awaitResponding();
             Await.until(
                     "the record is gone after " + point,
                     SOON,
@@ -227,14 +227,14 @@ final class AgentsRecoverMembersTest {
         }
 
         recoverAndKillAt("remove.after");
-        broken.startEtcdAgain();
+        broken.restoreEtcdBinary();
         startEtcdByHand();
         finish();
 
         assertEquals(members, members());
         assertEquals(kept, kept().size());
         // An agent knows the log only of an etcd that an agent has started, and the next test needs it.
-        broken.carryOut(OperationKind.RESTART);
+        broken.runToSuccess(OperationKind.RESTART);
     }
 
     /** Starts etcd with the agent's mark in its environment, so the agent will take it for its own. */
@@ -261,7 +261,7 @@ final class AgentsRecoverMembersTest {
         startAs(HELD);
         breakEtcd();
         recoverAndKillAt("remove.after");
-        broken.startEtcdAgain();
+        broken.restoreEtcdBinary();
         String removed = "";
         for (String point : List.of(
                 "move-aside.before",
@@ -318,11 +318,11 @@ final class AgentsRecoverMembersTest {
         assertNotEquals(null, agents.leader().client().lock().disruption());
 
         broken.client().cancelOperation(operation);
-        OperationView ended = broken.end(operation);
+        OperationView ended = broken.awaitResult(operation);
 
         assertEquals(OperationState.FAILED, ended.state());
         assertTrue(ended.message().contains("differs from that of the others"), ended.message());
-        agents.awaitNothingHeld();
+        agents.awaitIdle();
         // Only an old revision differs, and compaction removes that on every member.
         leader.run("put", "/changed", "anew");
         leader.run("compact", String.valueOf(leader.revision()));
@@ -351,7 +351,7 @@ final class AgentsRecoverMembersTest {
         return Await.until(
                 broken.name() + " takes the order",
                 SOON,
-                () -> broken.order(request),
+                () -> broken.submit(request),
                 operation -> !operation.isEmpty());
     }
 

@@ -64,7 +64,7 @@ final class AgentsRememberOperationsTest {
         // Its member has not answered the agent yet. The request waits for that, so nobody has to try again.
         assertEquals(
                 OperationState.SUCCEEDED,
-                agent.end(agent.order(rehearsal("at once"))).state());
+                agent.awaitResult(agent.submit(rehearsal("at once"))).state());
         assertEquals(
                 first, agent.client().startOperation(rehearsal("once"), key).id());
         assertEquals(events, agent.follow(first));
@@ -101,9 +101,9 @@ final class AgentsRememberOperationsTest {
         Await.until("its etcd runs again", SOON, () -> agent.etcd().isPresent());
         assertNotEquals(before, agent.etcd().orElseThrow().pid());
         Await.until("its record goes", SOON, () -> agent.client().lock().disruption() == null);
-        agent.awaitWords("the journal " + journal + " cannot be read");
+        agent.awaitPendingWork("the journal " + journal + " cannot be read");
         for (OperationKind kind : OperationKind.values()) {
-            AgentProblemException refused = assertThrows(AgentProblemException.class, () -> agent.order(kind));
+            AgentProblemException refused = assertThrows(AgentProblemException.class, () -> agent.submit(kind));
             assertTrue(
                     refused.problem().detail().contains("mv " + journal),
                     refused.problem().detail());
@@ -134,7 +134,7 @@ final class AgentsRememberOperationsTest {
         points.disarm();
 
         try {
-            assertEquals(OperationState.SUCCEEDED, agent.end(id).state());
+            assertEquals(OperationState.SUCCEEDED, agent.awaitResult(id).state());
         } finally {
             // Opening the pipe for reading and writing does not block, and releases the writer. Later writes find no
             // pipe.
@@ -155,13 +155,13 @@ final class AgentsRememberOperationsTest {
                 report -> report.disruption() != null && report.cluster().verdict() != Verdict.HEALTHY);
 
         AgentProblemException conflict =
-                assertThrows(AgentProblemException.class, () -> agent.order(OperationKind.RESTART));
+                assertThrows(AgentProblemException.class, () -> agent.submit(OperationKind.RESTART));
         assertEquals(AgentProblemException.Kind.CONFLICT, conflict.kind());
         assertEquals(
                 Optional.of(new ConflictView(id, "restart", "running", "/v1/operations/" + id)), conflict.conflict());
 
         points.disarm();
-        assertEquals(OperationState.SUCCEEDED, agent.end(id).state());
+        assertEquals(OperationState.SUCCEEDED, agent.awaitResult(id).state());
         Await.until(
                 "the other agent reports that it is over",
                 SOON,

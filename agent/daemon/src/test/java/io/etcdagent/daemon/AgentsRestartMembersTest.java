@@ -35,9 +35,9 @@ final class AgentsRestartMembersTest {
         long before = leader.etcd().orElseThrow().pid();
         FaultPoints points = FaultPoints.of(leader);
         points.arm("etcd-stop.before");
-        String id = leader.order(OperationKind.RESTART);
+        String id = leader.submit(OperationKind.RESTART);
         points.awaitReached();
-        assertFalse(leader.leads());
+        assertFalse(leader.isLeader());
         assertNotEquals(leader, agents.leader());
         points.disarm();
 
@@ -71,29 +71,29 @@ final class AgentsRestartMembersTest {
         TestAgent down = agents.followers().get(1);
         FaultPoints points = FaultPoints.of(agent);
         points.arm("stop.after");
-        String id = agent.order(OperationKind.RESTART);
+        String id = agent.submit(OperationKind.RESTART);
         points.awaitReached();
         down.killEtcd(observer);
         points.disarm();
 
-        OperationView end = agent.end(id);
+        OperationView end = agent.awaitResult(id);
 
         assertEquals(OperationState.REFUSED, end.state(), end.message());
         assertTrue(end.message().contains("others-healthy"), end.message());
         double refusals = refusals(agent);
         for (OperationKind kind : List.of(OperationKind.RESTART, OperationKind.STOP, OperationKind.DEFRAGMENT)) {
-            assertRefusedBecauseOf(down, () -> agent.order(kind));
+            assertRefusedBecauseOf(down, () -> agent.submit(kind));
         }
-        assertRefusedBecauseOf(down, () -> agent.declare(RolloutRequest.restart("a test", null, null)));
+        assertRefusedBecauseOf(down, () -> agent.startRollout(RolloutRequest.restart("a test", null, null)));
         assertEquals(refusals + 4, refusals(agent));
-        RolloutView plan = agent.declare(new RolloutRequest(null, null, null, null, null, null, 0, true));
+        RolloutView plan = agent.startRollout(new RolloutRequest(null, null, null, null, null, null, 0, true));
         assertTrue(plan.message().contains("blocked by others-healthy"), plan.message());
         assertEquals(List.of(), observer.stoppedMembers());
-        down.carryOut(OperationKind.START);
+        down.runToSuccess(OperationKind.START);
     }
 
     private static double refusals(TestAgent agent) {
-        return agent.numbers().value("etcd_agent_gate_refusals_total", "gate", "others-healthy");
+        return agent.metrics().value("etcd_agent_gate_refusals_total", "gate", "others-healthy");
     }
 
     private static void assertRefusedBecauseOf(TestAgent down, Executable order) {

@@ -13,8 +13,8 @@ import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.protocol.RolloutView;
 import io.etcdagent.protocol.client.AgentProblemException;
 import io.etcdagent.testkit.Commands;
-import io.etcdagent.testkit.FollowedRollout;
 import io.etcdagent.testkit.OutageObserver;
+import io.etcdagent.testkit.RolloutTracker;
 import io.etcdagent.testkit.TestAgent;
 import io.etcdagent.testkit.TestAgents;
 import java.nio.file.Files;
@@ -39,10 +39,10 @@ final class AgentsRunStepsTest {
     @Test
     void aStepThatFailsPausesTheRolloutWithItsMemberUpAndRunsAgainWhenItIsRepaired(
             @TempDir Path directory, OutageObserver observer) throws Exception {
-        Path step = Commands.script(agent.steps().resolve("reseed"), "echo working; exit 4");
+        Path step = Commands.writeScript(agent.hookDirectory().resolve("reseed"), "echo working; exit 4");
         RolloutRequest request =
                 new RolloutRequest(null, "a test", "reseed", 0.2, List.of(agent.name()), null, 0, false);
-        FollowedRollout rollout = FollowedRollout.start(agents, agent, request);
+        RolloutTracker rollout = RolloutTracker.start(agents, agent, request);
 
         RolloutView paused = rollout.await(RolloutState.PAUSED);
 
@@ -52,7 +52,8 @@ final class AgentsRunStepsTest {
         assertTrue(agent.follow(operation).stream()
                 .anyMatch(event -> event.operation().message().equals("reseed: working")));
         // The step itself checks whether etcd answers.
-        Commands.script(step, "curl -fsS -m 2 " + agent.endpoint() + "/health || touch '" + directory + "/was-down'");
+        Commands.writeScript(
+                step, "curl -fsS -m 2 " + agent.endpoint() + "/health || touch '" + directory + "/was-down'");
         agents.leader().client().resumeRollout(new RolloutChangeRequest(rollout.id(), "repaired"));
         rollout.await(RolloutState.SUCCEEDED);
         assertTrue(Files.exists(directory.resolve("was-down")));
@@ -63,13 +64,14 @@ final class AgentsRunStepsTest {
     void aStepThatIsNotThereIsRefusedBeforeAnythingIsStopped() {
         OperationRequest restart =
                 OperationRequest.of(OperationKind.RESTART).withReason("a test").withHook("nosuch");
-        AgentProblemException unknown = assertThrows(AgentProblemException.class, () -> agent.order(restart));
+        AgentProblemException unknown = assertThrows(AgentProblemException.class, () -> agent.submit(restart));
         assertEquals(400, unknown.problem().status());
         assertTrue(
                 unknown.problem().detail().contains("nosuch"), unknown.problem().detail());
 
         AgentProblemException refused = assertThrows(
-                AgentProblemException.class, () -> agent.declare(RolloutRequest.restart("a test", "nosuch", null)));
+                AgentProblemException.class,
+                () -> agent.startRollout(RolloutRequest.restart("a test", "nosuch", null)));
         assertEquals(409, refused.problem().status());
         assertTrue(
                 refused.problem().detail().contains("hook-runnable"),

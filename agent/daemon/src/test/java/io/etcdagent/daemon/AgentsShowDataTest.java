@@ -60,7 +60,7 @@ final class AgentsShowDataTest {
     void anAgentShowsWhatEtcdctlShowsAtEveryRevision(TestAgents agents) throws Exception {
         try (KeyWriter writer = new KeyWriter(agents.get(0).endpoint())) {
             Random random = new Random(23);
-            long lease = writer.grant(3_600);
+            long lease = writer.grantLease(3_600);
             List<Long> revisions = new ArrayList<>();
             for (int round = 0; round < 10; round++) {
                 for (int i = 0; i < 50; i++) {

@@ -50,7 +50,7 @@ final class AgentsShowMuchDataTest {
 
     @BeforeAll
     void startAgents() {
-        agents = TestAgents.start(AgentsSetup.of(1).running(SmallAgent.withHeap(32, Map.of())));
+        agents = TestAgents.start(AgentsSetup.of(1).withProgram(SmallAgent.withHeap(32, Map.of())));
         writer = new KeyWriter(agents.get(0).endpoint());
     }
 
@@ -104,7 +104,7 @@ final class AgentsShowMuchDataTest {
                     writer.put(("/large/" + i).getBytes(UTF_8), large, 0).flush();
             first = first == 0 ? revision : first;
         }
-        long lease = writer.grant(3_600);
+        long lease = writer.grantLease(3_600);
         for (int i = 0; i < 38_000; i++) {
             writer.put(("/leased/" + i).getBytes(UTF_8), new byte[0], lease);
         }

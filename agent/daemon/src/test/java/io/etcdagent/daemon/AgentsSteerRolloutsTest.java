@@ -22,9 +22,9 @@ import io.etcdagent.protocol.client.AgentProblemException;
 import io.etcdagent.testkit.Await;
 import io.etcdagent.testkit.Commands;
 import io.etcdagent.testkit.FaultPoints;
-import io.etcdagent.testkit.FollowedRollout;
-import io.etcdagent.testkit.LoggedLines;
+import io.etcdagent.testkit.LogCapture;
 import io.etcdagent.testkit.OutageObserver;
+import io.etcdagent.testkit.RolloutTracker;
 import io.etcdagent.testkit.TestAgent;
 import io.etcdagent.testkit.TestAgents;
 import java.nio.file.Path;
@@ -63,7 +63,7 @@ final class AgentsSteerRolloutsTest {
 
     @BeforeEach
     void lookOn(OutageObserver watching) throws Exception {
-        List<TestAgent> order = FollowedRollout.foreseen(agents);
+        List<TestAgent> order = RolloutTracker.plannedOrder(agents);
         first = order.get(0);
         second = order.get(1);
         last = order.get(2);
@@ -74,9 +74,9 @@ final class AgentsSteerRolloutsTest {
     void aPauseBeforeTheStopStopsNothingThoughAllAgentsAreRestartedUntilAnotherNodeResumes() throws Exception {
         FaultPoints points = FaultPoints.of(first);
         points.arm("move-leader.after");
-        FollowedRollout rollout = FollowedRollout.restart(agents, second, first);
+        RolloutTracker rollout = RolloutTracker.restart(agents, second, first);
         points.awaitReached();
-        try (LoggedLines log = LoggedLines.of("io.etcdagent.daemon.rollout.RolloutWorker")) {
+        try (LogCapture log = LogCapture.of("io.etcdagent.daemon.rollout.RolloutWorker")) {
             second.client().pauseRollout(change("lunch"));
             Await.until(
                     "the operation is given up",
@@ -89,17 +89,17 @@ final class AgentsSteerRolloutsTest {
                 rollout.await("its member waits again", first, seen -> seen.state() == RolloutMemberState.PENDING);
         assertTrue(member.message().contains("had not been stopped yet"), member.message());
 
-        agents.all().forEach(TestAgent::startAnew);
+        agents.all().forEach(TestAgent::restart);
         agents.awaitHealthy();
         Await.until(
                 "another node shows the pause",
                 SOON,
                 () -> isForLunch(last.client().health().rollout()));
         // If the agent had continued the rollout, it would refuse a dry run now.
-        String rehearsal = first.order(
+        String rehearsal = first.submit(
                 OperationRequest.of(OperationKind.RESTART).withReason("a test").withDryRun(true));
-        assertEquals(OperationState.SUCCEEDED, first.end(rehearsal).state());
-        assertTrue(isForLunch(rollout.now()));
+        assertEquals(OperationState.SUCCEEDED, first.awaitResult(rehearsal).state());
+        assertTrue(isForLunch(rollout.fetch()));
         assertEquals(List.of(), observer.outages());
 
         last.client().resumeRollout(change("done with lunch"));
@@ -121,16 +121,16 @@ final class AgentsSteerRolloutsTest {
     void onePausedOrGivenUpWhileAMemberIsDownLetsItComeBackAndLeavesTheRestAlone() throws Exception {
         FaultPoints points = FaultPoints.of(first);
         points.arm("etcd-stop.after");
-        FollowedRollout rollout = FollowedRollout.restart(agents, second, first, second);
+        RolloutTracker rollout = RolloutTracker.restart(agents, second, first, second);
         points.awaitReached();
         RolloutRequest another = RolloutRequest.restart("a test", null, 0.2);
 
-        assertRefused(() -> second.declare(another), "is running");
+        assertRefused(() -> second.startRollout(another), "is running");
         last.client().pauseRollout(change(null));
-        assertRefused(() -> second.declare(another), "etcd-agentctl rollout abort");
+        assertRefused(() -> second.startRollout(another), "etcd-agentctl rollout abort");
         points.disarm();
         rollout.await("the one that was down is back", first, seen -> seen.state() == RolloutMemberState.SUCCEEDED);
-        assertEquals(RolloutState.PAUSED, rollout.now().state());
+        assertEquals(RolloutState.PAUSED, rollout.fetch().state());
         RolloutView aborted = second.client().abortRollout(change("not today"));
 
         assertEquals(RolloutState.ABORTED, aborted.state());
@@ -145,12 +145,12 @@ final class AgentsSteerRolloutsTest {
         first.terminate();
         first.start(IMPATIENT);
         agents.awaitHealthy();
-        first.startInsteadOfEtcd(broken(directory));
+        first.replaceEtcdBinary(broken(directory));
 
-        FollowedRollout rollout = FollowedRollout.restart(agents, second, first);
+        RolloutTracker rollout = RolloutTracker.restart(agents, second, first);
         RolloutView paused = rollout.await(RolloutState.PAUSED);
 
-        RolloutMemberView failed = FollowedRollout.of(first, paused);
+        RolloutMemberView failed = RolloutTracker.memberView(first, paused);
         assertEquals(RolloutMemberState.FAILED, failed.state());
         assertTrue(failed.log().contains("error: no such flag: --nosuch"), failed.toString());
         assertFalse(failed.gates().isEmpty());
@@ -164,7 +164,7 @@ final class AgentsSteerRolloutsTest {
         last.client().resumeRollout(change("repaired"));
         RolloutView end = rollout.await(RolloutState.SUCCEEDED);
 
-        assertEquals(List.of(), FollowedRollout.of(first, end).log());
+        assertEquals(List.of(), RolloutTracker.memberView(first, end).log());
         assertEquals(List.of(first.name(), first.name()), observer.stoppedMembers());
     }
 
@@ -173,10 +173,10 @@ final class AgentsSteerRolloutsTest {
     void aMemberThatDoesNotComeBackFailsInTimeThoughItsAgentDiedHalfWay(@TempDir Path directory) throws Exception {
         AgentWithFaultPoints.startAsProgram(first);
         agents.awaitHealthy();
-        first.startInsteadOfEtcd(broken(directory));
+        first.replaceEtcdBinary(broken(directory));
         FaultPoints points = FaultPoints.of(first);
         points.arm("etcd-stop.after");
-        FollowedRollout rollout = FollowedRollout.restart(agents, second, first);
+        RolloutTracker rollout = RolloutTracker.restart(agents, second, first);
         points.awaitReached();
         first.kill();
         agents.revokeLocks();
@@ -185,7 +185,7 @@ final class AgentsSteerRolloutsTest {
 
         RolloutView paused = rollout.await(RolloutState.PAUSED);
 
-        RolloutMemberView failed = FollowedRollout.of(first, paused);
+        RolloutMemberView failed = RolloutTracker.memberView(first, paused);
         assertTrue(failed.message().contains("its agent was restarted meanwhile"), failed.message());
         assertTrue(failed.log().contains("error: no such flag: --nosuch"), failed.toString());
         repair();
@@ -195,13 +195,13 @@ final class AgentsSteerRolloutsTest {
 
     /** Repairs the member, and restarts the agent with the default timeouts. */
     private void repair() {
-        first.startEtcdAgain();
-        first.startAnew();
+        first.restoreEtcdBinary();
+        first.restart();
         agents.awaitHealthy();
     }
 
     private static Path broken(Path directory) {
-        return Commands.script(directory.resolve("broken-etcd"), "echo 'error: no such flag: --nosuch'; exit 1");
+        return Commands.writeScript(directory.resolve("broken-etcd"), "echo 'error: no such flag: --nosuch'; exit 1");
     }
 
     private static RolloutChangeRequest change(@Nullable String reason) {

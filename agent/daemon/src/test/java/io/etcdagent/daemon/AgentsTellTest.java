@@ -64,11 +64,11 @@ final class AgentsTellTest {
         }
 
         Exposition page =
-                Await.until("all of it is in the numbers", SOON, agent::numbers, AgentsTellTest::isHealthyAndMeasured);
+                Await.until("all of it is in the numbers", SOON, agent::metrics, AgentsTellTest::isHealthyAndMeasured);
         assertEquals(agent.metric("etcd_server_quota_backend_bytes"), page.value("etcd_agent_quota_bytes"));
         assertEquals(
                 Set.of(agents.leader().name()),
-                page.all("etcd_agent_member_is_leader").stream()
+                page.findAll("etcd_agent_member_is_leader").stream()
                         .filter(sample -> sample.value() == 1)
                         .map(sample -> sample.labels().getOrDefault("member", ""))
                         .collect(Collectors.toSet()));
@@ -81,10 +81,10 @@ final class AgentsTellTest {
     private static boolean isHealthyAndMeasured(Exposition page) {
         return page.value("etcd_agent_health_stale") == 0
                 && page.value("etcd_agent_cluster_verdict", "verdict", "healthy") == 1
-                && page.all("etcd_agent_member_high_water_index").size() == 3
-                && page.all("etcd_agent_disk_free_bytes").size() == 1
-                && page.all("etcd_agent_etcd_metrics_up").stream().allMatch(up -> up.value() == 1)
-                && !page.all("etcd_agent_quota_bytes").isEmpty();
+                && page.findAll("etcd_agent_member_high_water_index").size() == 3
+                && page.findAll("etcd_agent_disk_free_bytes").size() == 1
+                && page.findAll("etcd_agent_etcd_metrics_up").stream().allMatch(up -> up.value() == 1)
+                && !page.findAll("etcd_agent_quota_bytes").isEmpty();
     }
 
     /**
@@ -98,11 +98,11 @@ final class AgentsTellTest {
         Optional<ExternalChange> foreignBefore = foreign(victim);
         // An agent learns how its etcd ended only if it started it. Its own restart does not count as one by somebody
         // else.
-        victim.carryOut(OperationKind.RESTART);
+        victim.runToSuccess(OperationKind.RESTART);
         victim.client().freshHealth();
         assertEquals(foreignBefore, foreign(victim));
 
-        victim.endEtcd();
+        victim.destroyEtcd();
 
         ExternalChange ended = Await.until(
                         "it is told", SOON, () -> foreign(victim), told -> !told.equals(foreignBefore))
@@ -118,7 +118,7 @@ final class AgentsTellTest {
                 seen -> seen.healthy()
                         && seen.findings().stream()
                                 .allMatch(finding -> finding.id().equals("peer-unreachable")));
-        victim.carryOut(OperationKind.START);
+        victim.runToSuccess(OperationKind.START);
     }
 
     private static Optional<ExternalChange> foreign(TestAgent agent) throws AgentException {
@@ -130,7 +130,7 @@ final class AgentsTellTest {
         TestAgent stopped = agents.followers().get(0);
         TestAgent broken = agents.followers().get(1);
         TestAgent left = agents.leader();
-        stopped.carryOut(OperationKind.STOP);
+        stopped.runToSuccess(OperationKind.STOP);
         for (TestAgent agent : agents.all()) {
             Await.until(
                     agent.name() + " tells it",
@@ -140,7 +140,7 @@ final class AgentsTellTest {
                             && reasons.contains("has been kept down on purpose since"));
         }
 
-        broken.endEtcd();
+        broken.destroyEtcd();
 
         Await.until(
                 "both are named, and the record is told as an old one",
@@ -155,17 +155,17 @@ final class AgentsTellTest {
         Await.until(
                 "the numbers say so",
                 SOON,
-                () -> left.numbers().value("etcd_agent_cluster_verdict", "verdict", "unavailable") == 1);
+                () -> left.metrics().value("etcd_agent_cluster_verdict", "verdict", "unavailable") == 1);
         // A page that made a call to etcd would take seconds.
         assertTimeoutPreemptively(SOON.dividedBy(2), () -> {
             for (int i = 0; i < 20; i++) {
-                left.numbers();
+                left.metrics();
             }
         });
 
         // A start needs no quorum.
-        stopped.carryOut(OperationKind.START);
-        broken.carryOut(OperationKind.START);
+        stopped.runToSuccess(OperationKind.START);
+        broken.runToSuccess(OperationKind.START);
     }
 
     private static void assertOnlyWhatMayBeStaleIsShown(TestAgent left) throws Exception {

@@ -14,7 +14,7 @@ import io.etcdagent.testkit.Await;
 import io.etcdagent.testkit.TestAgent;
 import io.etcdagent.testkit.TestAgents;
 import io.etcdagent.testkit.TestCertificates;
-import io.etcdagent.testkit.TestCertificates.Issued;
+import io.etcdagent.testkit.TestCertificates.IssuedCertificate;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
@@ -46,7 +46,7 @@ final class ExampleControllerTest {
     private static Path directory;
 
     private TestCertificates authority;
-    private Issued operator;
+    private IssuedCertificate operator;
     private TestAgents first;
     private TestAgents second;
 
@@ -61,7 +61,7 @@ final class ExampleControllerTest {
     }
 
     private TestAgents startCluster() {
-        return TestAgents.start(AgentsSetup.of(3).serving(authority).embedded(AgentInThisProcess::start));
+        return TestAgents.start(AgentsSetup.of(3).withRemoteAccess(authority).withEmbedded(AgentInThisProcess::start));
     }
 
     @AfterAll
@@ -74,7 +74,7 @@ final class ExampleControllerTest {
         }
     }
 
-    private Process run(String word, Issued own, Path ca) throws IOException {
+    private Process run(String word, IssuedCertificate own, Path ca) throws IOException {
         List<String> command = new ArrayList<>(List.of("python3", PROGRAM.toString(), "--settle", "0.2"));
         command.addAll(List.of(
                 "--cert", own.certificate().toString(), "--key", own.key().toString()));
@@ -159,7 +159,7 @@ final class ExampleControllerTest {
                 .findFirst()
                 .map(RolloutView::id)
                 .orElse("");
-        first.get(0).declare(RolloutRequest.restart("an operator's", null, null));
+        first.get(0).startRollout(RolloutRequest.restart("an operator's", null, null));
         first.get(0).client().pauseRollout(new RolloutChangeRequest(null, "lunch"));
         Ended refused = end(run("run-2", operator, authority.ca()), "run-2");
         first.get(0).client().abortRollout(new RolloutChangeRequest(null, "the test is over"));
@@ -172,18 +172,18 @@ final class ExampleControllerTest {
                         .findFirst()
                         .map(RolloutView::id)
                         .orElse(""));
-        first.awaitNothingHeld();
+        first.awaitIdle();
     }
 
     @Test
     void whoMayOnlyLookOrIsNotKnownIsToldSo() throws Exception {
-        Issued observer = authority.issue(AgentsSetup.OBSERVER, List.of("DNS:observer.example"));
+        IssuedCertificate observer = authority.issue(AgentsSetup.OBSERVER, List.of("DNS:observer.example"));
         Ended looker = end(run("run-3", observer, authority.ca()), "run-3");
         assertEquals(1, looker.status(), looker.out() + looker.err());
         assertTrue(looker.err().contains("Your role may not do this"), looker.err());
 
         TestCertificates other = TestCertificates.create(directory.resolve("other"));
-        Issued stranger = other.issue(AgentsSetup.OPERATOR, List.of("DNS:controller.example"));
+        IssuedCertificate stranger = other.issue(AgentsSetup.OPERATOR, List.of("DNS:controller.example"));
         Ended unknown = end(run("run-4", stranger, authority.ca()), "run-4");
         assertNotEquals(0, unknown.status());
         Ended distrusting = end(run("run-5", operator, other.ca()), "run-5");

@@ -10,7 +10,7 @@ import io.etcdagent.protocol.client.AgentProblemException;
 import io.etcdagent.testkit.AgentsSetup;
 import io.etcdagent.testkit.Await;
 import io.etcdagent.testkit.Etcdctl;
-import io.etcdagent.testkit.LoggedLines;
+import io.etcdagent.testkit.LogCapture;
 import io.etcdagent.testkit.TestAgent;
 import io.etcdagent.testkit.TestAgents;
 import java.time.Duration;
@@ -26,17 +26,17 @@ final class ForeignClusterRefusedTest {
 
     @Test
     void nothingIsStoppedOrWrittenThereUntilAnOperatorAcceptsIt() throws Exception {
-        try (TestAgents agents = TestAgents.start(AgentsSetup.of(1).embedded(AgentInThisProcess::start));
-                LoggedLines registry = LoggedLines.of("io.etcdagent.daemon.coordination.AgentRegistry")) {
+        try (TestAgents agents = TestAgents.start(AgentsSetup.of(1).withEmbedded(AgentInThisProcess::start));
+                LogCapture registry = LogCapture.of("io.etcdagent.daemon.coordination.AgentRegistry")) {
             TestAgent agent = agents.get(0);
-            agents.makeClusterAnew(agent);
+            agents.recreateCluster(agent);
 
             Await.until(
                     "a gate says what to do about the other cluster",
                     SOON,
                     () -> agent.client().gates().gates().stream()
                             .anyMatch(gate -> String.valueOf(gate.remedy()).contains(RollbackDetector.ACCEPT)));
-            assertThrows(AgentProblemException.class, () -> agent.order(OperationKind.RESTART));
+            assertThrows(AgentProblemException.class, () -> agent.submit(OperationKind.RESTART));
             Await.until(
                     "the agent has tried to register",
                     SOON,

@@ -8,7 +8,7 @@ import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.testkit.AgentsSetup;
 import io.etcdagent.testkit.Commands;
 import io.etcdagent.testkit.Etcdctl;
-import io.etcdagent.testkit.FollowedRollout;
+import io.etcdagent.testkit.RolloutTracker;
 import io.etcdagent.testkit.TestAgent;
 import io.etcdagent.testkit.TestAgents;
 import java.io.IOException;
@@ -110,8 +110,8 @@ final class RepeatedRolloutsTest {
 
     private static void rollOut(TestAgents agents, int times, RolloutRequest request) throws Exception {
         for (int i = 0; i < times; i++) {
-            FollowedRollout.start(agents, agents.get(i % MEMBERS), request).await(RolloutState.SUCCEEDED);
-            agents.awaitNothingHeld();
+            RolloutTracker.start(agents, agents.get(i % MEMBERS), request).await(RolloutState.SUCCEEDED);
+            agents.awaitIdle();
         }
     }
 

@@ -27,7 +27,7 @@ class SupervisedProcessTest {
     @Test
     void obeysItsEnvironmentAndKeepsItFromWhatItStarts() throws Exception {
         Path seen = directory.resolve("seen");
-        Commands.script(
+        Commands.writeScript(
                 directory.resolve("systemctl"),
                 "env >'" + seen + ".new'; mv '" + seen + ".new' '" + seen + "'; exit 1");
         try (TestSupervisor supervisor = new TestSupervisor("@etcd-agent-test-" + directory.getFileName())) {

@@ -23,12 +23,12 @@ public record AgentProgram(String mainClass, Map<String, String> environment, Li
     }
 
     /** Returns the agent that runs etcd as a child process. Requires the daemon's test jar on the class path. */
-    public static AgentProgram usual() {
+    public static AgentProgram defaults() {
         return new AgentProgram("io.etcdagent.daemon.ChildProcessMain", Map.of());
     }
 
     /** A program on disk, as an operator has it. It survives the end of our terminal, and Ctrl-C does not reach it. */
-    public static AgentProgram onDisk(Path program, Map<String, String> environment) {
+    public static AgentProgram ofExecutable(Path program, Map<String, String> environment) {
         return new AgentProgram(program.toAbsolutePath().toString(), environment, List.of("setsid"));
     }
 

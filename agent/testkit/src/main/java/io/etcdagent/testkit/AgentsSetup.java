@@ -9,16 +9,16 @@ import java.util.Optional;
  * @param size how many agents, each with a member of its own
  * @param links whether agents reach every member, their own included, only through a {@link Link}
  * @param program the agent, unless a start names another one
- * @param etcd additional settings of etcd, as environment variables
- * @param remote if present, agents also serve other machines; signs the certificates of agents and their clients
+ * @param etcdSettings additional settings of etcd, as environment variables
+ * @param remoteCa if present, agents also serve other machines; signs the certificates of agents and their clients
  * @param embedded starts agents in the test's own process, in place of the program
  */
 public record AgentsSetup(
         int size,
         boolean links,
         AgentProgram program,
-        Map<String, String> etcd,
-        Optional<TestCertificates> remote,
+        Map<String, String> etcdSettings,
+        Optional<TestCertificates> remoteCa,
         Optional<EmbeddedAgent> embedded) {
 
     /**
@@ -47,31 +47,31 @@ public record AgentsSetup(
 
     /** That many agents as they are shipped, without links. */
     public static AgentsSetup of(int size) {
-        return new AgentsSetup(size, false, AgentProgram.usual(), Map.of(), Optional.empty(), Optional.empty());
+        return new AgentsSetup(size, false, AgentProgram.defaults(), Map.of(), Optional.empty(), Optional.empty());
     }
 
-    public AgentsSetup linked() {
-        return new AgentsSetup(size, true, program, etcd, remote, embedded);
+    public AgentsSetup withLinks() {
+        return new AgentsSetup(size, true, program, etcdSettings, remoteCa, embedded);
     }
 
     public AgentsSetup withEtcd(Map<String, String> settings) {
-        return new AgentsSetup(size, links, program, settings, remote, embedded);
+        return new AgentsSetup(size, links, program, settings, remoteCa, embedded);
     }
 
-    public AgentsSetup running(AgentProgram other) {
-        return new AgentsSetup(size, links, other, etcd, remote, embedded);
+    public AgentsSetup withProgram(AgentProgram newProgram) {
+        return new AgentsSetup(size, links, newProgram, etcdSettings, remoteCa, embedded);
     }
 
     /** Agents that also serve other machines, over TLS. */
-    public AgentsSetup serving(TestCertificates authority) {
-        return new AgentsSetup(size, links, program, etcd, Optional.of(authority), embedded);
+    public AgentsSetup withRemoteAccess(TestCertificates ca) {
+        return new AgentsSetup(size, links, program, etcdSettings, Optional.of(ca), embedded);
     }
 
     /**
      * Agents in the test's own process. They cannot have links, because the hosts file for those is one for a whole
      * JVM.
      */
-    public AgentsSetup embedded(EmbeddedAgent agent) {
-        return new AgentsSetup(size, links, program, etcd, remote, Optional.of(agent));
+    public AgentsSetup withEmbedded(EmbeddedAgent agent) {
+        return new AgentsSetup(size, links, program, etcdSettings, remoteCa, Optional.of(agent));
     }
 }

@@ -17,7 +17,7 @@ import java.util.concurrent.TimeUnit;
 /** Runs commands, and waits for their end. */
 public final class Commands {
 
-    private static final long DEADLINE_SECONDS = 60;
+    private static final long TIMEOUT_SECONDS = 60;
 
     private Commands() {}
 
@@ -26,7 +26,7 @@ public final class Commands {
      *
      * @param heap as in {@code -Xmx64m}
      */
-    public static String java(String heap, Class<?> program, String... arguments) {
+    public static String runJava(String heap, Class<?> program, String... arguments) {
         List<String> command = new ArrayList<>(List.of(
                 Path.of(System.getProperty("java.home"), "bin", "java").toString(),
                 "-Xmx" + heap,
@@ -39,13 +39,13 @@ public final class Commands {
     }
 
     /** Writes a shell script that can be run, and that only its owner can change. Creates its directory if needed. */
-    public static Path script(Path file, String commands) {
-        FileAttribute<Set<PosixFilePermission>> anybodyRuns =
+    public static Path writeScript(Path file, String commands) {
+        FileAttribute<Set<PosixFilePermission>> permissions =
                 PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rwxr-xr-x"));
         try {
-            Files.createDirectories(file.getParent(), anybodyRuns);
+            Files.createDirectories(file.getParent(), permissions);
             Files.writeString(file, "#!/bin/sh\n" + commands + "\n");
-            return Files.setPosixFilePermissions(file, anybodyRuns.value());
+            return Files.setPosixFilePermissions(file, permissions.value());
         } catch (IOException e) {
             throw new UncheckedIOException(e);
         }
@@ -57,8 +57,7 @@ public final class Commands {
             Process process =
                     new ProcessBuilder(command).redirectErrorStream(true).start();
             process.getOutputStream().close();
-            CompletableFuture.delayedExecutor(DEADLINE_SECONDS, TimeUnit.SECONDS)
-                    .execute(process::destroyForcibly);
+            CompletableFuture.delayedExecutor(TIMEOUT_SECONDS, TimeUnit.SECONDS).execute(process::destroyForcibly);
             String output = new String(process.getInputStream().readAllBytes(), StandardCharsets.UTF_8);
             if (process.waitFor() != 0) {
                 throw new IllegalStateException(command + " ended with " + process.exitValue() + ": " + output);

@@ -11,10 +11,10 @@ import java.util.regex.Pattern;
 public final class EtcdBinaries {
 
     private static final Path DIRECTORY = Path.of(System.getenv().getOrDefault("ETCD_AGENT_TEST_ETCD_BIN", "/usr/bin"));
-    private static final Pattern VERSION = Pattern.compile("etcd Version: (\\S+)");
+    private static final Pattern VERSION_PATTERN = Pattern.compile("etcd Version: (\\S+)");
 
     /** Read only once, because the settings of each member of each cluster depend on it. */
-    private static final Supplier<String> KNOWN_VERSION = Suppliers.memoize(EtcdBinaries::ask);
+    private static final Supplier<String> CACHED_VERSION = Suppliers.memoize(EtcdBinaries::readVersion);
 
     private EtcdBinaries() {}
 
@@ -23,7 +23,7 @@ public final class EtcdBinaries {
     }
 
     /** The number after {@code 3.} in its version. */
-    public static int minor() {
+    public static int minorVersion() {
         return Integer.parseInt(version().split("[.]", -1)[1]);
     }
 
@@ -33,15 +33,15 @@ public final class EtcdBinaries {
 
     /** The version that etcd reports, such as {@code 3.5.16}. */
     public static String version() {
-        return KNOWN_VERSION.get();
+        return CACHED_VERSION.get();
     }
 
-    private static String ask() {
-        String words = Commands.run(List.of(etcd().toString(), "--version"));
-        Matcher found = VERSION.matcher(words);
-        if (!found.find()) {
-            throw new IllegalStateException("no version of etcd in: " + words);
+    private static String readVersion() {
+        String output = Commands.run(List.of(etcd().toString(), "--version"));
+        Matcher matcher = VERSION_PATTERN.matcher(output);
+        if (!matcher.find()) {
+            throw new IllegalStateException("no version of etcd in: " + output);
         }
-        return found.group(1);
+        return matcher.group(1);
     }
 }

@@ -22,76 +22,76 @@ import java.util.regex.Pattern;
  */
 final class EtcdLogFollower {
 
-    enum Event {
+    enum EventType {
         /** A new etcd has started. This is the first line that each start writes with zap. */
-        STARTS("\"msg\":\"configuring peer listeners\""),
+        STARTED("\"msg\":\"configuring peer listeners\""),
         /** It serves clients. It does so only after it has joined a quorum. */
-        SERVES("\"msg\":\"serving client traffic"),
+        SERVING("\"msg\":\"serving client traffic"),
         /** It received SIGTERM or SIGINT. */
-        SIGNALLED("\"msg\":\"received signal; shutting down\"");
+        SIGNALED("\"msg\":\"received signal; shutting down\"");
 
-        private final String words;
+        private final String marker;
 
-        Event(String words) {
-            this.words = words;
+        EventType(String marker) {
+            this.marker = marker;
         }
     }
 
     /**
      * A line with an event.
      *
-     * @param written when it was written, by the clock of that etcd; empty if that cannot be read
+     * @param timestamp when it was written, by the clock of that etcd; empty if that cannot be read
      */
-    record Line(Event event, Optional<Instant> written) {}
+    record LogEvent(EventType type, Optional<Instant> timestamp) {}
 
-    private static final Pattern WRITTEN = Pattern.compile("\"ts\":\"([^\"]+)\"");
-    private static final DateTimeFormatter TIME = new DateTimeFormatterBuilder()
+    private static final Pattern TIMESTAMP_PATTERN = Pattern.compile("\"ts\":\"([^\"]+)\"");
+    private static final DateTimeFormatter TIMESTAMP_FORMAT = new DateTimeFormatterBuilder()
             .append(DateTimeFormatter.ISO_LOCAL_DATE_TIME)
             .appendOffset("+HHMM", "Z")
             .toFormatter();
 
     private final Path file;
-    private long read;
+    private long offset;
 
     /** Begins at the present end of the file. */
     EtcdLogFollower(Path file) {
         this.file = file;
-        fresh();
+        readNewText();
     }
 
     /** The events in the complete lines that were added since the last call. */
-    List<Line> more() {
-        List<Line> lines = new ArrayList<>();
-        for (String line : fresh().lines().toList()) {
-            Arrays.stream(Event.values())
-                    .filter(event -> line.contains(event.words))
+    List<LogEvent> readNewEvents() {
+        List<LogEvent> lines = new ArrayList<>();
+        for (String line : readNewText().lines().toList()) {
+            Arrays.stream(EventType.values())
+                    .filter(type -> line.contains(type.marker))
                     .findFirst()
-                    .ifPresent(event -> lines.add(new Line(event, written(line))));
+                    .ifPresent(type -> lines.add(new LogEvent(type, timestamp(line))));
         }
         return lines;
     }
 
-    private String fresh() {
+    private String readNewText() {
         try (RandomAccessFile log = new RandomAccessFile(file.toFile(), "r")) {
-            log.seek(read);
-            byte[] bytes = new byte[Math.toIntExact(log.length() - read)];
+            log.seek(offset);
+            byte[] bytes = new byte[Math.toIntExact(log.length() - offset)];
             log.readFully(bytes);
             String text = new String(bytes, StandardCharsets.ISO_8859_1);
-            int whole = text.lastIndexOf('\n') + 1;
-            read += whole;
-            return text.substring(0, whole);
+            int completeLength = text.lastIndexOf('\n') + 1;
+            offset += completeLength;
+            return text.substring(0, completeLength);
         } catch (IOException e) {
             throw new UncheckedIOException(e);
         }
     }
 
-    private static Optional<Instant> written(String line) {
-        Matcher matcher = WRITTEN.matcher(line);
+    private static Optional<Instant> timestamp(String line) {
+        Matcher matcher = TIMESTAMP_PATTERN.matcher(line);
         if (!matcher.find()) {
             return Optional.empty();
         }
         try {
-            return Optional.of(TIME.parse(matcher.group(1), Instant::from));
+            return Optional.of(TIMESTAMP_FORMAT.parse(matcher.group(1), Instant::from));
         } catch (DateTimeParseException e) {
             return Optional.empty();
         }

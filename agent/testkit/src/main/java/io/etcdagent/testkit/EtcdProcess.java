@@ -17,13 +17,13 @@ import org.jspecify.annotations.Nullable;
 /** An etcd member in a process of its own. Its data survives stops and kills until the cluster is closed. */
 public final class EtcdProcess {
 
-    private static final Duration SOON = Duration.ofSeconds(60);
+    private static final Duration TIMEOUT = Duration.ofSeconds(60);
 
     private final String name;
     private final Path directory;
     private final URI clientUrl;
     private final URI peerUrl;
-    private final MetricsPage metrics;
+    private final MetricsClient metrics;
     private final List<String> command;
     private final ExecutorService launcher;
     private @Nullable Process process;
@@ -32,7 +32,7 @@ public final class EtcdProcess {
             Path directory,
             URI clientUrl,
             URI peerUrl,
-            MetricsPage metrics,
+            MetricsClient metrics,
             List<String> command,
             ExecutorService launcher) {
         this.name = directory.getFileName().toString();
@@ -73,19 +73,19 @@ public final class EtcdProcess {
 
     /** Starts the process, and does not wait until the member is healthy. */
     public void start() {
-        if (running()) {
+        if (isRunning()) {
             throw new IllegalStateException(name + " runs already");
         }
         // The kernel kills the member when the thread that started it ends, even if that is because this process was
         // killed.
-        List<String> guarded = new ArrayList<>(List.of("setpriv", "--pdeathsig", "KILL"));
-        guarded.addAll(command);
-        ProcessBuilder builder = new ProcessBuilder(guarded)
+        List<String> wrappedCommand = new ArrayList<>(List.of("setpriv", "--pdeathsig", "KILL"));
+        wrappedCommand.addAll(command);
+        ProcessBuilder builder = new ProcessBuilder(wrappedCommand)
                 .redirectErrorStream(true)
                 .redirectOutput(ProcessBuilder.Redirect.appendTo(logFile().toFile()));
         builder.environment().keySet().removeIf(variable -> variable.startsWith("ETCD"));
         try {
-            process = launcher.submit(builder::start).get(SOON.toSeconds(), TimeUnit.SECONDS);
+            process = launcher.submit(builder::start).get(TIMEOUT.toSeconds(), TimeUnit.SECONDS);
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
             throw new IllegalStateException(name + ": interrupted", e);
@@ -96,18 +96,18 @@ public final class EtcdProcess {
 
     /** Ends etcd as systemd does, with SIGTERM, and waits until it is gone. */
     public void stop() {
-        end(Process::destroy);
+        terminate(Process::destroy);
     }
 
     /** Ends etcd as a crash does, with SIGKILL, and waits until it is gone. */
     public void kill() {
-        end(Process::destroyForcibly);
+        terminate(Process::destroyForcibly);
     }
 
-    private void end(Consumer<Process> signal) {
-        if (running()) {
-            signal.accept(current());
-            Await.until(name + " is gone", SOON, () -> !running());
+    private void terminate(Consumer<Process> signal) {
+        if (isRunning()) {
+            signal.accept(requireProcess());
+            Await.until(name + " is gone", TIMEOUT, () -> !isRunning());
         }
     }
 
@@ -121,29 +121,29 @@ public final class EtcdProcess {
         RunningProcess.of(pid()).orElseThrow().thaw();
     }
 
-    public boolean running() {
+    public boolean isRunning() {
         Process current = process;
         return current != null && current.isAlive();
     }
 
     public long pid() {
-        return current().pid();
+        return requireProcess().pid();
     }
 
     /** The member's id, unsigned. Waits until the running member reports it. */
     public long id() {
-        return Await.until(name + " tells its id", SOON, metrics::id, OptionalLong::isPresent)
+        return Await.until(name + " tells its id", TIMEOUT, metrics::id, OptionalLong::isPresent)
                 .getAsLong();
     }
 
     /** Whether the member reads through a quorum and sees no alarm; also false if it does not answer. */
-    public boolean healthy() {
-        return metrics.healthy();
+    public boolean isHealthy() {
+        return metrics.isHealthy();
     }
 
     /** Whether the member is the leader; also false if it does not answer. */
-    public boolean leads() {
-        return metrics.leads();
+    public boolean isLeader() {
+        return metrics.isLeader();
     }
 
     /**
@@ -155,7 +155,7 @@ public final class EtcdProcess {
         return metrics.sum(name, label);
     }
 
-    private Process current() {
+    private Process requireProcess() {
         Process current = process;
         if (current == null) {
             throw new IllegalStateException(name + " was never started");
@@ -165,6 +165,6 @@ public final class EtcdProcess {
 
     @Override
     public String toString() {
-        return name + " at " + clientUrl + (running() ? "" : " (not running)");
+        return name + " at " + clientUrl + (isRunning() ? "" : " (not running)");
     }
 }

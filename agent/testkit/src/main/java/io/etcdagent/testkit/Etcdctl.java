@@ -11,7 +11,7 @@ import java.util.regex.Pattern;
 public record Etcdctl(URI endpoint) {
 
     private static final Pattern REVISION = Pattern.compile("\"revision\":(\\d+)");
-    private static final Pattern ADDED = Pattern.compile("Member +([0-9a-f]+) added");
+    private static final Pattern MEMBER_ADDED = Pattern.compile("Member +([0-9a-f]+) added");
 
     /** Returns the output of the command. If it fails, an {@link IllegalStateException} contains the output. */
     public String run(String... arguments) {
@@ -28,10 +28,10 @@ public record Etcdctl(URI endpoint) {
 
     /** The revision of the store. Every write increases it, whichever client makes it. */
     public long revision() {
-        String answer = run("get", "any", "--consistency=l", "--write-out=json");
-        Matcher revision = REVISION.matcher(answer);
+        String output = run("get", "any", "--consistency=l", "--write-out=json");
+        Matcher revision = REVISION.matcher(output);
         if (!revision.find()) {
-            throw new IllegalStateException("no revision in " + answer);
+            throw new IllegalStateException("no revision in " + output);
         }
         return Long.parseLong(revision.group(1));
     }
@@ -59,15 +59,15 @@ public record Etcdctl(URI endpoint) {
      *
      * @return its id
      */
-    public String addLearner(String name, String peerUrl, Duration within) {
-        String answer = Await.until(
+    public String addLearner(String name, String peerUrl, Duration timeout) {
+        String output = Await.until(
                 "etcd accepts the learner",
-                within,
+                timeout,
                 () -> run("member", "add", name, "--learner", "--peer-urls=" + peerUrl),
-                added -> !added.isEmpty());
-        Matcher id = ADDED.matcher(answer);
+                result -> !result.isEmpty());
+        Matcher id = MEMBER_ADDED.matcher(output);
         if (!id.find()) {
-            throw new IllegalStateException("no id in " + answer);
+            throw new IllegalStateException("no id in " + output);
         }
         return id.group(1);
     }
@@ -76,10 +76,10 @@ public record Etcdctl(URI endpoint) {
      * Removes a member. Tries again while etcd refuses, which it does until the others have been connected for five
      * seconds.
      */
-    public void removeMember(String id, Duration within) {
+    public void removeMember(String id, Duration timeout) {
         Await.until(
                 "etcd accepts the removal",
-                within,
+                timeout,
                 () -> run("member", "remove", id).contains("removed"));
     }
 }

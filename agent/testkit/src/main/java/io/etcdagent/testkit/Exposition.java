@@ -36,12 +36,12 @@ public record Exposition(Map<String, String> types, Map<String, String> helps, L
         for (String line : page.split("\n", -1)) {
             Matcher comment = COMMENT.matcher(line);
             if (comment.matches()) {
-                Map<String, String> into = comment.group(1).equals("HELP") ? helps : types;
-                if (into.put(comment.group(2), comment.group(3)) != null) {
+                Map<String, String> target = comment.group(1).equals("HELP") ? helps : types;
+                if (target.put(comment.group(2), comment.group(3)) != null) {
                     throw new AssertionError("a second time: " + line);
                 }
             } else if (!line.isEmpty()) {
-                Sample sample = sample(line);
+                Sample sample = parseSample(line);
                 samples.add(sample);
                 String family = family(sample.name(), types);
                 if (families.isEmpty() || !families.get(families.size() - 1).equals(family)) {
@@ -62,7 +62,7 @@ public record Exposition(Map<String, String> types, Map<String, String> helps, L
         return new Exposition(types, helps, samples);
     }
 
-    private static Sample sample(String line) {
+    private static Sample parseSample(String line) {
         Matcher matcher = SAMPLE.matcher(line);
         if (!matcher.matches()) {
             throw new AssertionError("no sample: " + line);
@@ -98,13 +98,13 @@ public record Exposition(Map<String, String> types, Map<String, String> helps, L
      *
      * @param labels names and values in turn
      */
-    public List<Sample> all(String name, String... labels) {
+    public List<Sample> findAll(String name, String... labels) {
         return samples.stream()
-                .filter(sample -> sample.name().equals(name) && hasAll(sample, labels))
+                .filter(sample -> sample.name().equals(name) && hasLabels(sample, labels))
                 .toList();
     }
 
-    private static boolean hasAll(Sample sample, String... labels) {
+    private static boolean hasLabels(Sample sample, String... labels) {
         for (int i = 0; i < labels.length; i += 2) {
             if (!labels[i + 1].equals(sample.labels().get(labels[i]))) {
                 return false;
@@ -115,16 +115,16 @@ public record Exposition(Map<String, String> types, Map<String, String> helps, L
 
     /** The value of the only sample of that name with these labels. */
     public double value(String name, String... labels) {
-        List<Sample> found = all(name, labels);
-        if (found.size() != 1) {
-            throw new AssertionError(name + List.of(labels) + " is there " + found.size() + " times: " + found);
+        List<Sample> matches = findAll(name, labels);
+        if (matches.size() != 1) {
+            throw new AssertionError(name + List.of(labels) + " is there " + matches.size() + " times: " + matches);
         }
-        return found.get(0).value();
+        return matches.get(0).value();
     }
 
     /** All values of one label in the samples of that name. */
     public TreeSet<String> values(String name, String label) {
-        return all(name).stream()
+        return findAll(name).stream()
                 .map(sample -> sample.labels().getOrDefault(label, ""))
                 .collect(Collectors.toCollection(TreeSet::new));
     }

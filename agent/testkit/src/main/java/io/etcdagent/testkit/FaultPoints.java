@@ -18,8 +18,8 @@ import java.time.Duration;
  */
 public final class FaultPoints {
 
-    private static final Duration SOON = Duration.ofSeconds(60);
-    private static final long PAUSE_MILLIS = 5;
+    private static final Duration TIMEOUT = Duration.ofSeconds(60);
+    private static final long POLL_INTERVAL_MILLIS = 5;
 
     private final Path armed;
     private final Path reached;
@@ -56,11 +56,11 @@ public final class FaultPoints {
 
     /** Waits until the agent is held at the armed point. */
     public void awaitReached() {
-        Await.until("the agent comes to the fault point", SOON, () -> Files.exists(reached));
+        Await.until("the agent comes to the fault point", TIMEOUT, () -> Files.exists(reached));
     }
 
     /** Whether an agent is held, or was when it died. */
-    public boolean reached() {
+    public boolean isReached() {
         return Files.exists(reached);
     }
 
@@ -73,14 +73,14 @@ public final class FaultPoints {
     }
 
     /** Lets the agent continue, and holds it again at another point. */
-    public void releaseUntil(String next) {
-        write(armed, next);
+    public void releaseUntil(String nextPoint) {
+        write(armed, nextPoint);
         delete(reached);
         write(released, "");
     }
 
     /** Puts the agent's monotonic clock forward, as if the agent had been frozen or cut off for that time. */
-    public void putClockForward(Duration time) {
+    public void advanceClock(Duration time) {
         try (FileOutputStream file = new FileOutputStream(clock, true)) {
             file.write(new byte[Math.toIntExact(time.toSeconds())]);
         } catch (IOException e) {
@@ -91,7 +91,7 @@ public final class FaultPoints {
     // ---- the agent's side ----
 
     /** How far the test has put the clock forward in all. */
-    public Duration clockAhead() {
+    public Duration clockOffset() {
         return Duration.ofSeconds(clock.length());
     }
 
@@ -101,12 +101,12 @@ public final class FaultPoints {
             return;
         }
         delete(released);
-        if (!taken()) {
+        if (!claimArmedPoint()) {
             return;
         }
         while (!Files.exists(released)) {
             try {
-                Thread.sleep(PAUSE_MILLIS);
+                Thread.sleep(POLL_INTERVAL_MILLIS);
             } catch (InterruptedException e) {
                 Thread.currentThread().interrupt();
                 return;
@@ -119,7 +119,7 @@ public final class FaultPoints {
      * Changes from armed to reached in a single step. So whenever the test disarms, it finds one of the two, and no
      * agent is held forever.
      */
-    private boolean taken() {
+    private boolean claimArmedPoint() {
         try {
             Files.move(armed, reached, StandardCopyOption.ATOMIC_MOVE);
             return true;
@@ -143,9 +143,9 @@ public final class FaultPoints {
     /** Writes by renaming, so that no reader sees half of the text. */
     private static void write(Path file, String text) {
         try {
-            Path whole = file.resolveSibling(file.getFileName() + ".new");
-            Files.writeString(whole, text, StandardCharsets.UTF_8);
-            Files.move(whole, file, StandardCopyOption.ATOMIC_MOVE);
+            Path temporary = file.resolveSibling(file.getFileName() + ".new");
+            Files.writeString(temporary, text, StandardCharsets.UTF_8);
+            Files.move(temporary, file, StandardCopyOption.ATOMIC_MOVE);
         } catch (IOException e) {
             throw new UncheckedIOException(e);
         }

@@ -40,7 +40,7 @@ public record FileTree(Map<String, String> hashes) {
         return hashes.keySet();
     }
 
-    public static Path makeTemporary(String prefix) {
+    public static Path createTempDirectory(String prefix) {
         try {
             return Files.createTempDirectory(prefix);
         } catch (IOException e) {
@@ -48,7 +48,7 @@ public record FileTree(Map<String, String> hashes) {
         }
     }
 
-    static Path make(Path directory) {
+    static Path createDirectories(Path directory) {
         try {
             return Files.createDirectories(directory);
         } catch (IOException e) {

@@ -19,7 +19,7 @@ import java.util.concurrent.TimeUnit;
 public final class KeyWriter implements AutoCloseable {
 
     /** The most operations that etcd accepts in one transaction ({@code --max-txn-ops}). */
-    private static final int BATCH = 128;
+    private static final int MAX_BATCH_SIZE = 128;
 
     private final ManagedChannel channel;
     private TxnRequest.Builder batch = TxnRequest.newBuilder();
@@ -30,7 +30,7 @@ public final class KeyWriter implements AutoCloseable {
                 .build();
     }
 
-    private KVGrpc.KVBlockingStub keys() {
+    private KVGrpc.KVBlockingStub kvStub() {
         return KVGrpc.newBlockingStub(channel).withDeadlineAfter(30, TimeUnit.SECONDS);
     }
 
@@ -45,7 +45,7 @@ public final class KeyWriter implements AutoCloseable {
                         .setKey(ByteString.copyFrom(key))
                         .setValue(ByteString.copyFrom(value))
                         .setLease(lease)));
-        if (batch.getSuccessCount() == BATCH) {
+        if (batch.getSuccessCount() == MAX_BATCH_SIZE) {
             flush();
         }
         return this;
@@ -62,13 +62,13 @@ public final class KeyWriter implements AutoCloseable {
 
     /** Sends the next transaction, and returns its revision. */
     public long flush() {
-        long revision = keys().txn(batch.build()).getHeader().getRevision();
+        long revision = kvStub().txn(batch.build()).getHeader().getRevision();
         batch = TxnRequest.newBuilder();
         return revision;
     }
 
     public long delete(byte[] key) {
-        return keys().deleteRange(DeleteRangeRequest.newBuilder()
+        return kvStub().deleteRange(DeleteRangeRequest.newBuilder()
                         .setKey(ByteString.copyFrom(key))
                         .build())
                 .getHeader()
@@ -76,11 +76,11 @@ public final class KeyWriter implements AutoCloseable {
     }
 
     public void compact(long revision) {
-        keys().compact(CompactionRequest.newBuilder().setRevision(revision).build());
+        kvStub().compact(CompactionRequest.newBuilder().setRevision(revision).build());
     }
 
     /** Grants a lease of that many seconds, and returns its id. */
-    public long grant(long seconds) {
+    public long grantLease(long seconds) {
         return LeaseGrpc.newBlockingStub(channel)
                 .withDeadlineAfter(30, TimeUnit.SECONDS)
                 .leaseGrant(LeaseGrantRequest.newBuilder().setTTL(seconds).build())

@@ -20,7 +20,7 @@ import java.util.concurrent.locks.StampedLock;
  */
 public final class Link implements AutoCloseable {
 
-    private interface Work {
+    private interface IoAction {
         void run() throws IOException;
     }
 
@@ -35,22 +35,22 @@ public final class Link implements AutoCloseable {
     /** The stamp of the lock that is held for writing; 0 while the link is open. */
     private long silence;
 
-    Link(InetSocketAddress here, InetSocketAddress member) {
+    Link(InetSocketAddress listenAddress, InetSocketAddress member) {
         this.member = member;
         try {
             listener = new ServerSocket();
-            listener.bind(here);
+            listener.bind(listenAddress);
         } catch (IOException e) {
-            throw new UncheckedIOException(here + " cannot be listened on", e);
+            throw new UncheckedIOException(listenAddress + " cannot be listened on", e);
         }
-        acceptor = start(this::accept);
+        acceptor = startThread(this::accept);
     }
 
     /**
      * Forwards again. What either side sent during the silence arrives late, as it does when a real network has healed.
      * So a very old request may still be carried out.
      */
-    public void open() {
+    public void restore() {
         if (silence != 0) {
             lock.unlockWrite(silence);
             silence = 0;
@@ -58,14 +58,14 @@ public final class Link implements AutoCloseable {
     }
 
     /** Keeps all connections and accepts new ones, but forwards nothing any more once this has returned. */
-    public void silence() {
+    public void blackhole() {
         if (silence == 0) {
             silence = lock.writeLock();
         }
     }
 
-    private static Thread start(Runnable work) {
-        Thread thread = new Thread(work, "link");
+    private static Thread startThread(Runnable action) {
+        Thread thread = new Thread(action, "link");
         thread.setDaemon(true);
         thread.start();
         return thread;
@@ -76,7 +76,7 @@ public final class Link implements AutoCloseable {
             try {
                 Socket agent = listener.accept();
                 sockets.add(agent);
-                start(() -> connect(agent));
+                startThread(() -> connect(agent));
             } catch (IOException e) {
                 return;
             }
@@ -84,21 +84,21 @@ public final class Link implements AutoCloseable {
     }
 
     private void connect(Socket agent) {
-        Socket there = new Socket();
-        sockets.add(there);
+        Socket upstream = new Socket();
+        sockets.add(upstream);
         try {
-            whenOpen(() -> there.connect(member));
-            Thread back = start(() -> forward(there, agent));
-            forward(agent, there);
-            Uninterruptibles.joinUninterruptibly(back);
-            close(agent::close);
-            close(there::close);
+            runWhenForwarding(() -> upstream.connect(member));
+            Thread reverseThread = startThread(() -> forward(upstream, agent));
+            forward(agent, upstream);
+            Uninterruptibles.joinUninterruptibly(reverseThread);
+            closeQuietly(agent::close);
+            closeQuietly(upstream::close);
         } catch (IOException e) {
             reset(agent);
-            reset(there);
+            reset(upstream);
         }
         sockets.remove(agent);
-        sockets.remove(there);
+        sockets.remove(upstream);
     }
 
     /** Forwards what one side sends, and finally its end of stream. */
@@ -106,28 +106,28 @@ public final class Link implements AutoCloseable {
         byte[] bytes = new byte[64 * 1024];
         try {
             for (int count = from.getInputStream().read(bytes); count >= 0; ) {
-                int read = count;
-                whenOpen(() -> to.getOutputStream().write(bytes, 0, read));
+                int length = count;
+                runWhenForwarding(() -> to.getOutputStream().write(bytes, 0, length));
                 count = from.getInputStream().read(bytes);
             }
-            whenOpen(to::shutdownOutput);
+            runWhenForwarding(to::shutdownOutput);
         } catch (IOException e) {
             reset(from);
             reset(to);
         }
     }
 
-    private void whenOpen(Work work) throws IOException {
-        long reading = lock.readLock();
+    private void runWhenForwarding(IoAction action) throws IOException {
+        long readStamp = lock.readLock();
         try {
-            work.run();
+            action.run();
         } finally {
-            lock.unlockRead(reading);
+            lock.unlockRead(readStamp);
         }
     }
 
     private static void reset(Socket socket) {
-        close(() -> {
+        closeQuietly(() -> {
             if (!socket.isClosed()) {
                 // Closing with a linger time of 0 sends a reset (socket(7)).
                 socket.setSoLinger(true, 0);
@@ -136,9 +136,9 @@ public final class Link implements AutoCloseable {
         });
     }
 
-    private static void close(Work work) {
+    private static void closeQuietly(IoAction action) {
         try {
-            work.run();
+            action.run();
         } catch (IOException e) {
             // It is closed, as it should be.
         }
@@ -147,11 +147,11 @@ public final class Link implements AutoCloseable {
     /** Resets every connection and refuses new ones. */
     @Override
     public void close() {
-        close(listener::close);
+        closeQuietly(listener::close);
         // The kernel accepts connections as long as a thread waits for one.
         Uninterruptibles.joinUninterruptibly(acceptor);
         sockets.forEach(Link::reset);
         // Threads that were held by the silence continue, and find their connections closed.
-        open();
+        restore();
     }
 }

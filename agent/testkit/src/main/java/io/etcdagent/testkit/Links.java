@@ -36,19 +36,19 @@ final class Links implements AutoCloseable {
     }
 
     /** The name that a member advertises. It has an underscore, as names in Compose files have. */
-    static String nameOf(int member) {
+    static String hostName(int member) {
         return "node_" + member + ".test";
     }
 
     /** The hosts file of one agent. A JVM with such a file resolves no other names. */
-    String hostsOf(int agent) {
+    String hostsFile(int agent) {
         return IntStream.rangeClosed(1, size)
-                .mapToObj(member -> address(agent, member) + " " + nameOf(member))
+                .mapToObj(member -> address(agent, member) + " " + hostName(member))
                 .collect(Collectors.joining("\n", "127.0.0.1 localhost\n", "\n"));
     }
 
     /** All links of one agent, in the order of the members. */
-    List<Link> from(int agent) {
+    List<Link> forAgent(int agent) {
         return links.subList((agent - 1) * size, agent * size);
     }
 

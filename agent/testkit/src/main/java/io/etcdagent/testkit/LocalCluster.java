@@ -1,6 +1,6 @@
 package io.etcdagent.testkit;
 
-import io.etcdagent.testkit.TestCertificates.Issued;
+import io.etcdagent.testkit.TestCertificates.IssuedCertificate;
 import java.net.URI;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -20,9 +20,9 @@ import org.jspecify.annotations.Nullable;
  */
 public final class LocalCluster implements AutoCloseable {
 
-    private static final Duration START_WITHIN = Duration.ofSeconds(60);
+    private static final Duration START_TIMEOUT = Duration.ofSeconds(60);
 
-    private final Path directory = FileTree.makeTemporary("etcd-agent-test-");
+    private final Path directory = FileTree.createTempDirectory("etcd-agent-test-");
     private final LoopbackAddresses range = LoopbackAddresses.reserve();
     private final @Nullable TestCertificates certificates;
     private final List<String> flags;
@@ -57,7 +57,7 @@ public final class LocalCluster implements AutoCloseable {
      * for tests of calls that etcd abandons during an election: on a busy disk, a leader is silent for longer than the
      * usual half a second.
      */
-    public static LocalCluster steady(int size) {
+    public static LocalCluster withLongElectionTimeout(int size) {
         // If a flag is given twice, etcd uses the last one.
         return plain(size, List.of("--heartbeat-interval=200", "--election-timeout=2000"));
     }
@@ -70,10 +70,10 @@ public final class LocalCluster implements AutoCloseable {
     private LocalCluster startAll(int size) {
         try {
             for (int number = 1; number <= size; number++) {
-                members.add(member(number, size, "new"));
+                members.add(createMember(number, size, "new"));
             }
             members.forEach(EtcdProcess::start);
-            awaitHealthy(START_WITHIN);
+            awaitHealthy(START_TIMEOUT);
             return this;
         } catch (RuntimeException | AssertionError e) {
             close();
@@ -87,7 +87,7 @@ public final class LocalCluster implements AutoCloseable {
     }
 
     /** One member, counted from 0. */
-    public EtcdProcess member(int index) {
+    public EtcdProcess createMember(int index) {
         return members.get(index);
     }
 
@@ -99,8 +99,8 @@ public final class LocalCluster implements AutoCloseable {
     public EtcdProcess leader() {
         return Await.until(
                         "a member leads",
-                        START_WITHIN,
-                        () -> members.stream().filter(EtcdProcess::leads).findFirst(),
+                        START_TIMEOUT,
+                        () -> members.stream().filter(EtcdProcess::isLeader).findFirst(),
                         Optional::isPresent)
                 .orElseThrow();
     }
@@ -111,13 +111,13 @@ public final class LocalCluster implements AutoCloseable {
     }
 
     /** Waits until every running member reads through a quorum. */
-    public void awaitHealthy(Duration within) {
+    public void awaitHealthy(Duration timeout) {
         Await.until(
                 "all running members are healthy",
-                within,
+                timeout,
                 () -> members.stream()
-                        .filter(EtcdProcess::running)
-                        .filter(member -> !member.healthy())
+                        .filter(EtcdProcess::isRunning)
+                        .filter(member -> !member.isHealthy())
                         .map(EtcdProcess::toString)
                         .collect(Collectors.joining(", ", "not healthy: [", "]")),
                 "not healthy: []"::equals);
@@ -127,9 +127,9 @@ public final class LocalCluster implements AutoCloseable {
      * Prepares a member that joins the running cluster. Add its peer URL to the cluster before you start it. From now
      * on it is one of the {@link #members}.
      */
-    public EtcdProcess joining() {
+    public EtcdProcess addMember() {
         int number = members.size() + 1;
-        EtcdProcess member = member(number, number, "existing");
+        EtcdProcess member = createMember(number, number, "existing");
         members.add(member);
         return member;
     }
@@ -142,11 +142,11 @@ public final class LocalCluster implements AutoCloseable {
         return certificates;
     }
 
-    private EtcdProcess member(int number, int size, String state) {
+    private EtcdProcess createMember(int number, int size, String state) {
         String scheme = certificates == null ? "http" : "https";
-        Path own = FileTree.make(directory.resolve("etcd" + number));
+        Path memberDirectory = FileTree.createDirectories(directory.resolve("etcd" + number));
         List<String> command = new ArrayList<>(List.of(EtcdBinaries.etcd().toString()));
-        range.memberSettings(scheme, own, number, size).forEach((variable, value) -> {
+        range.memberSettings(scheme, memberDirectory, number, size).forEach((variable, value) -> {
             String flag = variable.substring("ETCD_".length()).replace('_', '-').toLowerCase(Locale.ROOT);
             command.add("--" + flag + "=" + value);
         });
@@ -157,27 +157,27 @@ public final class LocalCluster implements AutoCloseable {
                 "--heartbeat-interval=50",
                 "--election-timeout=500"));
         if (certificates != null) {
-            command.addAll(tlsFlags(certificates, own.getFileName().toString(), range.address(number)));
+            command.addAll(tlsFlags(certificates, memberDirectory.getFileName().toString(), range.address(number)));
         }
         command.addAll(flags);
         return new EtcdProcess(
-                own,
+                memberDirectory,
                 range.url(scheme, number, LoopbackAddresses.CLIENT_PORT),
                 range.url(scheme, number, LoopbackAddresses.PEER_PORT),
-                new MetricsPage(metrics),
+                new MetricsClient(metrics),
                 command,
                 launcher);
     }
 
-    private static List<String> tlsFlags(TestCertificates authority, String name, String address) {
+    private static List<String> tlsFlags(TestCertificates ca, String name, String address) {
         // Peers verify the address from which a connection comes. On loopback it is either of these.
-        Issued issued = authority.issue(name, List.of("IP:" + address, "IP:127.0.0.1", "DNS:localhost"));
+        IssuedCertificate issued = ca.issue(name, List.of("IP:" + address, "IP:127.0.0.1", "DNS:localhost"));
         return Stream.of("", "peer-")
-                .flatMap(whose -> Stream.of(
-                        "--" + whose + "trusted-ca-file=" + authority.ca(),
-                        "--" + whose + "cert-file=" + issued.certificate(),
-                        "--" + whose + "key-file=" + issued.key(),
-                        "--" + whose + "client-cert-auth"))
+                .flatMap(prefix -> Stream.of(
+                        "--" + prefix + "trusted-ca-file=" + ca.ca(),
+                        "--" + prefix + "cert-file=" + issued.certificate(),
+                        "--" + prefix + "key-file=" + issued.key(),
+                        "--" + prefix + "client-cert-auth"))
                 .toList();
     }
 

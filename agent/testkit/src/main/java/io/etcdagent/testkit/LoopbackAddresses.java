@@ -23,7 +23,7 @@ public final class LoopbackAddresses implements AutoCloseable {
     static final int METRICS_PORT = 2381;
 
     private static final int MARKER_HOST = 254;
-    private static final int ATTEMPTS = 200;
+    private static final int MAX_ATTEMPTS = 200;
 
     private final String range;
     private final ServerSocket marker;
@@ -36,7 +36,7 @@ public final class LoopbackAddresses implements AutoCloseable {
     /** Reserves a range in which nobody else runs members. */
     public static LoopbackAddresses reserve() {
         ThreadLocalRandom random = ThreadLocalRandom.current();
-        for (int attempt = 0; attempt < ATTEMPTS; attempt++) {
+        for (int attempt = 0; attempt < MAX_ATTEMPTS; attempt++) {
             String range = "127." + random.nextInt(16, 255) + "." + random.nextInt(256) + ".";
             try {
                 // Bind the marker first. If another test has it, that test may be about to start a member at the
@@ -53,7 +53,7 @@ public final class LoopbackAddresses implements AutoCloseable {
                 // Another range may be free.
             }
         }
-        throw new IllegalStateException("no free range in " + ATTEMPTS + " attempts");
+        throw new IllegalStateException("no free range in " + MAX_ATTEMPTS + " attempts");
     }
 
     private static ServerSocket listen(String address) throws IOException {
@@ -85,13 +85,13 @@ public final class LoopbackAddresses implements AutoCloseable {
                 "ETCD_LISTEN_PEER_URLS", peer,
                 "ETCD_INITIAL_ADVERTISE_PEER_URLS", peer,
                 "ETCD_INITIAL_CLUSTER_TOKEN", "test-" + address(1)));
-        String names = name.replaceFirst("[0-9]+$", "");
+        String namePrefix = name.replaceFirst("[0-9]+$", "");
         settings.put(
                 "ETCD_INITIAL_CLUSTER",
                 IntStream.rangeClosed(1, size)
-                        .mapToObj(each -> names + each + "=" + url(scheme, each, PEER_PORT))
+                        .mapToObj(host -> namePrefix + host + "=" + url(scheme, host, PEER_PORT))
                         .collect(Collectors.joining(",")));
-        if (EtcdBinaries.minor() > 3) {
+        if (EtcdBinaries.minorVersion() > 3) {
             // This is the default since 3.5. etcd 3.3 does not have it.
             settings.put("ETCD_LOGGER", "zap");
             // Without fsync, a killed etcd still loses nothing that it has written. Only a power failure would cause a

@@ -8,9 +8,9 @@ import java.util.Optional;
  * ends without one. It lasts until an etcd of this member serves clients again. Times are relative to the beginning of
  * the observation.
  *
- * @param ended empty while the outage lasts
+ * @param end empty while the outage lasts
  */
-public record Outage(String member, Cause cause, Duration began, Optional<Duration> ended) {
+public record Outage(String member, Cause cause, Duration start, Optional<Duration> end) {
 
     /** Who ended etcd, according to its log and to what the test announced. */
     public enum Cause {
@@ -23,7 +23,7 @@ public record Outage(String member, Cause cause, Duration began, Optional<Durati
     }
 
     /** Whether an agent caused it. An outage that nothing explains counts as caused by an agent. */
-    public boolean onPurpose() {
+    public boolean isPlanned() {
         return cause != Cause.TEST;
     }
 
@@ -31,9 +31,9 @@ public record Outage(String member, Cause cause, Duration began, Optional<Durati
      * Whether this outage began while another member was down. A member that returns at the same moment is not down any
      * more.
      */
-    public boolean beganDuring(Outage other) {
+    public boolean startedDuring(Outage other) {
         return !member.equals(other.member)
-                && other.began.compareTo(began) <= 0
-                && (other.ended.isEmpty() || began.compareTo(other.ended.get()) < 0);
+                && other.start.compareTo(start) <= 0
+                && (other.end.isEmpty() || start.compareTo(other.end.get()) < 0);
     }
 }

@@ -22,28 +22,28 @@ import org.jspecify.annotations.Nullable;
  */
 public final class OutageObserver implements AutoCloseable {
 
-    private static final Duration SOON = Duration.ofSeconds(10);
-    private static final long PAUSE_MILLIS = 20;
+    private static final Duration TIMEOUT = Duration.ofSeconds(10);
+    private static final long POLL_INTERVAL_MILLIS = 20;
 
     /**
      * A machine with a member whose log cannot be read. The member is up again when it reports that it is healthy.
      *
-     * @param init a file with the pid of the machine's first process, as seen from here; missing while the machine is
+     * @param initPidFile a file with the pid of the machine's first process, as seen from here; missing while the machine is
      *     off
      * @param metrics where the member reports its health over plain HTTP
      */
-    public record Host(String name, Path init, URI metrics) {}
+    public record Host(String name, Path initPidFile, URI metrics) {}
 
     private final long startNanos = System.nanoTime();
-    private final Thread thread = new Thread(this::watch, "outage-observer");
-    private final List<Member> members;
+    private final Thread thread = new Thread(this::pollLoop, "outage-observer");
+    private final List<MemberTracker> members;
     private volatile boolean closed;
 
     // Guarded by "this".
-    private Look last = Look.now(startNanos);
+    private Tick lastTick = Tick.now(startNanos);
     private @Nullable RuntimeException failure;
 
-    private OutageObserver(List<Member> members) {
+    private OutageObserver(List<MemberTracker> members) {
         this.members = members;
         thread.setDaemon(true);
         thread.start();
@@ -52,108 +52,108 @@ public final class OutageObserver implements AutoCloseable {
     /** Begins to watch the members of agents. All must be serving clients. */
     public static OutageObserver ofAgents(List<TestAgent> agents) {
         return new OutageObserver(agents.stream()
-                .map(agent -> Member.logging(agent.name(), agent.etcdLog(), agent::etcdProcess))
+                .map(agent -> MemberTracker.withLog(agent.name(), agent.etcdLog(), agent::etcdProcess))
                 .toList());
     }
 
     /** Begins to watch members without agents. All must be serving clients. */
     static OutageObserver ofMembers(List<EtcdProcess> members) {
         return new OutageObserver(members.stream()
-                .map(member -> Member.logging(
+                .map(member -> MemberTracker.withLog(
                         member.name(),
                         member.logFile(),
-                        () -> member.running() ? RunningProcess.of(member.pid()) : Optional.empty()))
+                        () -> member.isRunning() ? RunningProcess.of(member.pid()) : Optional.empty()))
                 .toList());
     }
 
     /** Begins to watch the members of other machines, which are containers on this one. All must be serving clients. */
     public static OutageObserver ofHosts(List<Host> hosts) {
         return new OutageObserver(hosts.stream()
-                .map(host -> new Member(
+                .map(host -> new MemberTracker(
                         host.name(),
                         Optional.empty(),
-                        () -> RunningProcess.beside(host.init(), "etcd"),
-                        new MetricsPage(host.metrics())::healthy))
+                        () -> RunningProcess.findInPidNamespace(host.initPidFile(), "etcd"),
+                        new MetricsClient(host.metrics())::isHealthy))
                 .toList());
     }
 
     /** All outages until now, in the order in which they began. */
     public synchronized List<Outage> outages() {
-        look();
+        poll();
         return members.stream()
                 .flatMap(member -> member.outages().stream())
-                .sorted(Comparator.comparing(Outage::began))
+                .sorted(Comparator.comparing(Outage::start))
                 .toList();
     }
 
     /** The outages that an agent caused, or that nothing explains. */
-    public List<Outage> outagesOnPurpose() {
-        return outages().stream().filter(Outage::onPurpose).toList();
+    public List<Outage> plannedOutages() {
+        return outages().stream().filter(Outage::isPlanned).toList();
     }
 
     /** The members of those outages, in order. One that was stopped twice is listed twice. */
     public List<String> stoppedMembers() {
-        return outagesOnPurpose().stream().map(Outage::member).toList();
+        return plannedOutages().stream().map(Outage::member).toList();
     }
 
     /** Describes each case of two members that were down on purpose at the same time. */
-    public List<String> twoDownOnPurpose() {
-        return begunDuring(Outage::onPurpose);
+    public List<String> overlappingPlannedOutages() {
+        return findOverlaps(Outage::isPlanned);
     }
 
     /** Describes each outage that began on purpose while another member was down for any reason. */
-    public List<String> stoppedWhileAnotherWasDown() {
-        return begunDuring(any -> true);
+    public List<String> stopsDuringOtherOutages() {
+        return findOverlaps(outage -> true);
     }
 
-    private List<String> begunDuring(Predicate<Outage> others) {
-        List<String> found = new ArrayList<>();
-        List<Outage> all = outages();
-        for (Outage later : all) {
-            for (Outage earlier : all) {
-                if (later.onPurpose() && others.test(earlier) && later.beganDuring(earlier)) {
-                    found.add(later + " began during " + earlier);
+    private List<String> findOverlaps(Predicate<Outage> filter) {
+        List<String> overlaps = new ArrayList<>();
+        List<Outage> allOutages = outages();
+        for (Outage later : allOutages) {
+            for (Outage earlier : allOutages) {
+                if (later.isPlanned() && filter.test(earlier) && later.startedDuring(earlier)) {
+                    overlaps.add(later + " began during " + earlier);
                 }
             }
         }
-        return found;
+        return overlaps;
     }
 
     /** The test calls this before it kills the etcd of a member. */
-    synchronized void announce(String name) {
-        look();
+    synchronized void expectKill(String name) {
+        poll();
         members.stream()
                 .filter(member -> member.name.equals(name))
                 .findFirst()
                 .orElseThrow(() -> new IllegalArgumentException(name + " is not observed"))
-                .announce(last.time());
+                .expectKill(lastTick.elapsed());
     }
 
-    private void watch() {
+    private void pollLoop() {
         while (!closed) {
             try {
-                look();
-                TimeUnit.MILLISECONDS.sleep(PAUSE_MILLIS);
+                poll();
+                TimeUnit.MILLISECONDS.sleep(POLL_INTERVAL_MILLIS);
             } catch (InterruptedException e) {
                 return;
             } catch (RuntimeException e) {
-                fail(e);
+                recordFailure(e);
                 return;
             }
         }
     }
 
-    private synchronized void fail(RuntimeException broken) {
+    private synchronized void recordFailure(RuntimeException broken) {
         failure = broken;
     }
 
-    private synchronized void look() {
+    private synchronized void poll() {
         if (failure != null) {
             throw new IllegalStateException("the observer has failed", failure);
         }
-        Look now = Look.now(startNanos);
-        members.forEach(member -> member.look(last, now));
-        last = now;
+        Tick now = Tick.now(startNanos);
+        members.forEach(member -> member.poll(lastTick, now));
+        lastTick = now;
     }
 
     @Override
@@ -161,7 +161,7 @@ public final class OutageObserver implements AutoCloseable {
         closed = true;
         thread.interrupt();
         try {
-            thread.join(SOON.toMillis());
+            thread.join(TIMEOUT.toMillis());
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
         }
@@ -170,126 +170,130 @@ public final class OutageObserver implements AutoCloseable {
     /**
      * A moment on both clocks, to convert the wall-clock times in logs.
      *
-     * @param time since the beginning of the observation, monotonic
+     * @param elapsed since the beginning of the observation, monotonic
      */
-    record Look(Duration time, Instant wall) {
+    record Tick(Duration elapsed, Instant wallTime) {
 
-        static Look now(long startNanos) {
-            return new Look(Duration.ofNanos(System.nanoTime() - startNanos), Instant.now());
+        static Tick now(long startNanos) {
+            return new Tick(Duration.ofNanos(System.nanoTime() - startNanos), Instant.now());
         }
     }
 
     /** The state of one member; guarded by the observer. */
-    static final class Member {
+    static final class MemberTracker {
 
-        private static final Duration SEARCH_EVERY = Duration.ofMillis(100);
+        private static final Duration SEARCH_INTERVAL = Duration.ofMillis(100);
 
         /** etcd 3.4 writes whole milliseconds, rounded down. */
-        private static final Duration TICK = Duration.ofMillis(1);
+        private static final Duration LOG_RESOLUTION = Duration.ofMillis(1);
 
         private final String name;
         private final Optional<EtcdLogFollower> log;
-        private final Supplier<Optional<RunningProcess>> search;
-        private final Supplier<Boolean> healthy;
-        private final List<Outage> over = new ArrayList<>();
-        private Optional<Outage> current = Optional.empty();
+        private final Supplier<Optional<RunningProcess>> processFinder;
+        private final Supplier<Boolean> healthCheck;
+        private final List<Outage> finishedOutages = new ArrayList<>();
+        private Optional<Outage> currentOutage = Optional.empty();
         private Optional<RunningProcess> process;
-        private Optional<Duration> announced = Optional.empty();
-        private Optional<Duration> searched = Optional.empty();
+        private Optional<Duration> expectedKillTime = Optional.empty();
+        private Optional<Duration> lastSearchTime = Optional.empty();
         private boolean started;
 
         /**
-         * @param search finds the process of its etcd
-         * @param healthy whether it serves clients; used only if there is no log
+         * @param processFinder finds the process of its etcd
+         * @param healthCheck whether it serves clients; used only if there is no log
          */
-        Member(
+        MemberTracker(
                 String name,
                 Optional<EtcdLogFollower> log,
-                Supplier<Optional<RunningProcess>> search,
-                Supplier<Boolean> healthy) {
+                Supplier<Optional<RunningProcess>> processFinder,
+                Supplier<Boolean> healthCheck) {
             this.name = name;
             this.log = log;
-            this.search = search;
-            this.healthy = healthy;
-            process = search.get();
+            this.processFinder = processFinder;
+            this.healthCheck = healthCheck;
+            process = processFinder.get();
             if (process.isEmpty()) {
                 throw new IllegalStateException("the etcd of " + name + " does not run");
             }
         }
 
         /** @param log the output of its etcd, from all its starts */
-        static Member logging(String name, Path log, Supplier<Optional<RunningProcess>> search) {
-            return new Member(name, Optional.of(new EtcdLogFollower(log)), search, () -> false);
+        static MemberTracker withLog(String name, Path log, Supplier<Optional<RunningProcess>> processFinder) {
+            return new MemberTracker(name, Optional.of(new EtcdLogFollower(log)), processFinder, () -> false);
         }
 
         List<Outage> outages() {
-            List<Outage> all = new ArrayList<>(over);
-            current.ifPresent(all::add);
-            return all;
+            List<Outage> allOutages = new ArrayList<>(finishedOutages);
+            currentOutage.ifPresent(allOutages::add);
+            return allOutages;
         }
 
-        void announce(Duration at) {
-            announced = Optional.of(at);
+        void expectKill(Duration time) {
+            expectedKillTime = Optional.of(time);
         }
 
         /** Updates the state with what happened since the last look. */
-        void look(Look last, Look now) {
+        void poll(Tick lastTick, Tick now) {
             // Checked before the log is read, so that the log has every line of a process that has ended.
-            boolean gone = ended();
-            for (EtcdLogFollower.Line line : log.map(EtcdLogFollower::more).orElse(List.of())) {
-                Optional<Duration> written = line.written().flatMap(wall -> placed(wall, last, now));
-                switch (line.event()) {
-                    case SIGNALLED -> began(Cause.AGENT, written.orElse(now.time()));
-                    case STARTS -> {
-                        if (ended()) {
-                            gone(now);
+            boolean processExited = hasProcessExited();
+            for (EtcdLogFollower.LogEvent line :
+                    log.map(EtcdLogFollower::readNewEvents).orElse(List.of())) {
+                Optional<Duration> eventTime = line.timestamp().flatMap(wallTime -> toElapsed(wallTime, lastTick, now));
+                switch (line.type()) {
+                    case SIGNALED -> startOutage(Cause.AGENT, eventTime.orElse(now.elapsed()));
+                    case STARTED -> {
+                        if (hasProcessExited()) {
+                            onProcessExit(now);
                         }
                         started = true;
                         // Search at once: this etcd may serve and end again before the next search is due.
-                        searched = Optional.empty();
+                        lastSearchTime = Optional.empty();
                     }
-                    case SERVES -> serves(written.orElse(last.time()));
+                    case SERVING -> endOutage(eventTime.orElse(lastTick.elapsed()));
                 }
             }
-            if (gone) {
-                gone(now);
+            if (processExited) {
+                onProcessExit(now);
             }
-            if (process.isEmpty() && (started || log.isEmpty()) && searchIsDue(now)) {
-                searched = Optional.of(now.time());
-                process = search.get();
+            if (process.isEmpty() && (started || log.isEmpty()) && isSearchDue(now)) {
+                lastSearchTime = Optional.of(now.elapsed());
+                process = processFinder.get();
             }
-            if (log.isEmpty() && current.isPresent() && process.isPresent() && healthy.get()) {
-                serves(now.time());
+            if (log.isEmpty() && currentOutage.isPresent() && process.isPresent() && healthCheck.get()) {
+                endOutage(now.elapsed());
             }
         }
 
-        private boolean searchIsDue(Look now) {
-            return searched.filter(before -> now.time().minus(before).compareTo(SEARCH_EVERY) < 0)
+        private boolean isSearchDue(Tick now) {
+            return lastSearchTime
+                    .filter(before -> now.elapsed().minus(before).compareTo(SEARCH_INTERVAL) < 0)
                     .isEmpty();
         }
 
-        private boolean ended() {
-            return process.isPresent() && !process.get().runs();
+        private boolean hasProcessExited() {
+            return process.isPresent() && !process.get().isAlive();
         }
 
         /**
          * Converts the time of a log line. It must be between the two looks, or a little later, because lines may be
          * written after the look has begun. Otherwise the clock was changed, and the time is useless.
          */
-        private static Optional<Duration> placed(Instant written, Look last, Look now) {
-            Duration time = now.time().minus(Duration.between(written, now.wall()));
-            boolean possible = time.compareTo(last.time().minus(TICK)) >= 0
-                    && time.compareTo(now.time().plus(SEARCH_EVERY)) <= 0;
-            return Optional.of(time).filter(any -> possible);
+        private static Optional<Duration> toElapsed(Instant eventTime, Tick lastTick, Tick now) {
+            Duration elapsed = now.elapsed().minus(Duration.between(eventTime, now.wallTime()));
+            boolean plausible = elapsed.compareTo(lastTick.elapsed().minus(LOG_RESOLUTION)) >= 0
+                    && elapsed.compareTo(now.elapsed().plus(SEARCH_INTERVAL)) <= 0;
+            return Optional.of(elapsed).filter(outage -> plausible);
         }
 
-        private void gone(Look now) {
+        private void onProcessExit(Tick now) {
             if (process.isEmpty()) {
                 return;
             }
-            began(announced.isPresent() ? Cause.TEST : Cause.UNEXPLAINED, announced.orElse(now.time()));
+            startOutage(
+                    expectedKillTime.isPresent() ? Cause.TEST : Cause.UNEXPLAINED,
+                    expectedKillTime.orElse(now.elapsed()));
             process = Optional.empty();
-            announced = Optional.empty();
+            expectedKillTime = Optional.empty();
             started = false;
         }
 
@@ -298,17 +302,19 @@ public final class OutageObserver implements AutoCloseable {
          * member after the test has killed it, an outage by the agent begins, because the agent may not have known that
          * the member was down.
          */
-        private void began(Cause cause, Duration at) {
-            if (current.isPresent() && (cause != Cause.AGENT || current.get().cause() == Cause.AGENT)) {
+        private void startOutage(Cause cause, Duration time) {
+            if (currentOutage.isPresent()
+                    && (cause != Cause.AGENT || currentOutage.get().cause() == Cause.AGENT)) {
                 return;
             }
-            serves(at);
-            current = Optional.of(new Outage(name, cause, at, Optional.empty()));
+            endOutage(time);
+            currentOutage = Optional.of(new Outage(name, cause, time, Optional.empty()));
         }
 
-        private void serves(Duration at) {
-            current.ifPresent(open -> over.add(new Outage(name, open.cause(), open.began(), Optional.of(at))));
-            current = Optional.empty();
+        private void endOutage(Duration time) {
+            currentOutage.ifPresent(
+                    outage -> finishedOutages.add(new Outage(name, outage.cause(), outage.start(), Optional.of(time))));
+            currentOutage = Optional.empty();
         }
     }
 }

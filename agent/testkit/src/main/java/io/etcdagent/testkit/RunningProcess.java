@@ -20,19 +20,19 @@ import java.util.function.Predicate;
  */
 record RunningProcess(long pid, long startTicks) {
 
-    private static final Duration SOON = Duration.ofSeconds(20);
+    private static final Duration TIMEOUT = Duration.ofSeconds(20);
 
     /** State, number of threads and start time, which are the fields 3, 20 and 22 of /proc/PID/stat. */
     private record Stat(char state, long threads, long startTicks) {
 
-        static Stat parse(String text) {
+        static Stat parse(String readFile) {
             // The name before may contain anything, even a parenthesis.
-            String[] fields = text.substring(text.lastIndexOf(')') + 2).split(" ", -1);
+            String[] fields = readFile.substring(readFile.lastIndexOf(')') + 2).split(" ", -1);
             return new Stat(fields[0].charAt(0), Long.parseLong(fields[20 - 3]), Long.parseLong(fields[22 - 3]));
         }
 
         /** Its first thread can be a zombie while others still run and keep its files open. */
-        boolean ended() {
+        boolean hasExited() {
             return (state == 'Z' || state == 'X') && threads <= 1;
         }
     }
@@ -40,7 +40,7 @@ record RunningProcess(long pid, long startTicks) {
     /** The process that has this pid now. */
     static Optional<RunningProcess> of(long pid) {
         return stat(Path.of("/proc", Long.toString(pid)))
-                .filter(stat -> !stat.ended())
+                .filter(stat -> !stat.hasExited())
                 .map(stat -> new RunningProcess(pid, stat.startTicks()));
     }
 
@@ -49,18 +49,18 @@ record RunningProcess(long pid, long startTicks) {
      *
      * @param entry {@code NAME=VALUE}
      */
-    static List<RunningProcess> named(String name, String entry) {
+    static List<RunningProcess> findByEnvironment(String name, String entry) {
         return find(name, directory -> environment(directory).contains(entry));
     }
 
     /**
      * The process with this name that is in the same pid namespace as another one (pid_namespaces(7)).
      *
-     * @param other a file with the pid of the other one; missing while that is not running
+     * @param pidFile a file with the pid of the other one; missing while that is not running
      */
-    static Optional<RunningProcess> beside(Path other, String name) {
-        Optional<Path> namespace = text(other).flatMap(pid -> pidNamespace(Path.of("/proc", pid.strip())));
-        return namespace.flatMap(same -> find(
+    static Optional<RunningProcess> findInPidNamespace(Path pidFile, String name) {
+        Optional<Path> namespace = readFile(pidFile).flatMap(pid -> pidNamespace(Path.of("/proc", pid.strip())));
+        return namespace.flatMap(ignored -> find(
                         name, directory -> pidNamespace(directory).equals(namespace))
                 .stream()
                 .findFirst());
@@ -74,30 +74,30 @@ record RunningProcess(long pid, long startTicks) {
         }
     }
 
-    private static List<RunningProcess> find(String name, Predicate<Path> wanted) {
-        List<RunningProcess> found = new ArrayList<>();
+    private static List<RunningProcess> find(String name, Predicate<Path> filter) {
+        List<RunningProcess> matches = new ArrayList<>();
         try (DirectoryStream<Path> pids = Files.newDirectoryStream(Path.of("/proc"), "[0-9]*")) {
             for (Path directory : pids) {
                 // The name comes first: reading it is cheap, and few processes match.
-                if (name.equals(text(directory.resolve("comm")).orElse("").strip()) && wanted.test(directory)) {
-                    of(Long.parseLong(directory.getFileName().toString())).ifPresent(found::add);
+                if (name.equals(readFile(directory.resolve("comm")).orElse("").strip()) && filter.test(directory)) {
+                    of(Long.parseLong(directory.getFileName().toString())).ifPresent(matches::add);
                 }
             }
         } catch (IOException e) {
             throw new UncheckedIOException(e);
         }
         // A process may have ended and its successor may have started during the search, so that both were found.
-        return found.stream().filter(RunningProcess::runs).toList();
+        return matches.stream().filter(RunningProcess::isAlive).toList();
     }
 
-    boolean runs() {
+    boolean isAlive() {
         return of(pid).equals(Optional.of(this));
     }
 
     /** Stops the process with SIGSTOP. When this returns, none of its threads is running. */
     void freeze() {
         signal("STOP");
-        Await.until("every thread of process " + pid + " is stopped", SOON, this::frozen);
+        Await.until("every thread of process " + pid + " is stopped", TIMEOUT, this::isFrozen);
     }
 
     /** Lets the process continue after {@link #freeze}. */
@@ -105,7 +105,7 @@ record RunningProcess(long pid, long startTicks) {
         signal("CONT");
     }
 
-    private boolean frozen() throws IOException {
+    private boolean isFrozen() throws IOException {
         try (DirectoryStream<Path> threads = Files.newDirectoryStream(Path.of("/proc", Long.toString(pid), "task"))) {
             for (Path thread : threads) {
                 if (stat(thread).filter(stat -> stat.state() != 'T').isPresent()) {
@@ -117,23 +117,23 @@ record RunningProcess(long pid, long startTicks) {
     }
 
     private void signal(String signal) {
-        if (!runs()) {
+        if (!isAlive()) {
             throw new IllegalStateException("process " + pid + " has ended");
         }
         Commands.run(List.of("kill", "-" + signal, Long.toString(pid)));
     }
 
     private static List<String> environment(Path process) {
-        return text(process.resolve("environ"))
-                .map(text -> List.of(text.split("\0", -1)))
+        return readFile(process.resolve("environ"))
+                .map(readFile -> List.of(readFile.split("\0", -1)))
                 .orElse(List.of());
     }
 
     private static Optional<Stat> stat(Path processOrThread) {
-        return text(processOrThread.resolve("stat")).map(Stat::parse);
+        return readFile(processOrThread.resolve("stat")).map(Stat::parse);
     }
 
-    private static Optional<String> text(Path file) {
+    private static Optional<String> readFile(Path file) {
         try {
             return Optional.of(Files.readString(file, StandardCharsets.ISO_8859_1));
         } catch (IOException e) {

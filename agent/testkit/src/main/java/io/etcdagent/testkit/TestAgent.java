@@ -34,8 +34,8 @@ import org.jspecify.annotations.Nullable;
  */
 public final class TestAgent {
 
-    private static final Duration SOON = Duration.ofMinutes(2);
-    private static final Duration READY_WITHIN = Duration.ofMinutes(1);
+    private static final Duration TIMEOUT = Duration.ofMinutes(2);
+    private static final Duration READY_TIMEOUT = Duration.ofMinutes(1);
 
     private final String name;
     private final Path directory;
@@ -45,7 +45,7 @@ public final class TestAgent {
     private final AgentProgram program;
     private final Optional<EmbeddedAgent> embedded;
     private @Nullable Process process;
-    private @Nullable AutoCloseable inThisProcess;
+    private @Nullable AutoCloseable embeddedAgent;
 
     TestAgent(
             Path directory,
@@ -85,7 +85,7 @@ public final class TestAgent {
     }
 
     /** The directory with the steps that run between stop and start. A test that needs it creates it. */
-    public Path steps() {
+    public Path hookDirectory() {
         return directory.resolve("between.d");
     }
 
@@ -98,25 +98,25 @@ public final class TestAgent {
     }
 
     /** From now on the agent starts another program instead of etcd. */
-    public void startInsteadOfEtcd(Path other) {
+    public void replaceEtcdBinary(Path executable) {
         try {
             Path link = directory.resolve("etcd.new");
-            Files.createSymbolicLink(link, other);
+            Files.createSymbolicLink(link, executable);
             Files.move(link, directory.resolve("etcd"), StandardCopyOption.ATOMIC_MOVE);
         } catch (IOException e) {
             throw new UncheckedIOException(e);
         }
     }
 
-    /** Undoes {@link #startInsteadOfEtcd}. */
-    public void startEtcdAgain() {
-        startInsteadOfEtcd(EtcdBinaries.etcd());
+    /** Undoes {@link #replaceEtcdBinary}. */
+    public void restoreEtcdBinary() {
+        replaceEtcdBinary(EtcdBinaries.etcd());
     }
 
-    /** Kills its etcd, and lets every start fail until {@link #startEtcdAgain}. */
+    /** Kills its etcd, and lets every start fail until {@link #restoreEtcdBinary}. */
     public void breakEtcd() {
-        startInsteadOfEtcd(Path.of("/bin/false"));
-        endEtcd();
+        replaceEtcdBinary(Path.of("/bin/false"));
+        destroyEtcd();
     }
 
     public String log() {
@@ -133,31 +133,31 @@ public final class TestAgent {
     }
 
     /** Starts the agent with additional settings, which apply only until it ends. */
-    public void start(Map<String, String> more) {
+    public void start(Map<String, String> overrides) {
         if (embedded.isEmpty()) {
-            start(new AgentProgram(program.mainClass(), and(program.environment(), more), program.launcher()));
+            start(new AgentProgram(program.mainClass(), merge(program.environment(), overrides), program.launcher()));
             return;
         }
         process = null;
         try {
-            inThisProcess = embedded.get().start(and(settings, more));
+            embeddedAgent = embedded.get().start(merge(settings, overrides));
         } catch (Exception e) {
             throw new IllegalStateException(name + " does not start", e);
         }
     }
 
-    private static Map<String, String> and(Map<String, String> settings, Map<String, String> more) {
-        Map<String, String> all = new HashMap<>(settings);
-        all.putAll(more);
-        return all;
+    private static Map<String, String> merge(Map<String, String> settings, Map<String, String> overrides) {
+        Map<String, String> merged = new HashMap<>(settings);
+        merged.putAll(overrides);
+        return merged;
     }
 
     /** Starts another program as the agent, in a process of its own. The next start uses the usual program again. */
-    public void start(AgentProgram instead) {
-        ProcessBuilder builder = new ProcessBuilder(instead.command(jvmOptions));
+    public void start(AgentProgram customProgram) {
+        ProcessBuilder builder = new ProcessBuilder(customProgram.command(jvmOptions));
         builder.environment().keySet().removeIf(variable -> variable.startsWith("ETCD"));
         builder.environment().putAll(settings);
-        builder.environment().putAll(instead.environment());
+        builder.environment().putAll(customProgram.environment());
         builder.redirectErrorStream(true)
                 .redirectOutput(ProcessBuilder.Redirect.appendTo(logFile().toFile()));
         try {
@@ -167,39 +167,40 @@ public final class TestAgent {
         }
     }
 
-    public void awaitAnswer() {
-        Await.until(name + " answers", SOON, () -> client().health().node().memberName(), member -> !member.isEmpty());
+    public void awaitResponding() {
+        Await.until(
+                name + " answers", TIMEOUT, () -> client().health().node().memberName(), member -> !member.isEmpty());
     }
 
     /** Waits until the agent has nothing left to finish, and so accepts operations. */
     public void awaitReady() {
         Await.until(
                 name + " has nothing left to do",
-                READY_WITHIN,
+                READY_TIMEOUT,
                 () -> Optional.ofNullable(client().node().coordinationWarning()),
                 Optional::isEmpty);
     }
 
     /** Waits until the agent says these words about what is left to do on its node. */
-    public void awaitWords(String words) {
+    public void awaitPendingWork(String expected) {
         Await.until(
-                name + " says: " + words,
-                READY_WITHIN,
+                name + " says: " + expected,
+                READY_TIMEOUT,
                 () -> String.valueOf(client().node().coordinationWarning()),
-                said -> said.contains(words));
+                pendingWork -> pendingWork.contains(expected));
     }
 
     public AgentClient client() {
-        return new AgentClient(new UnixSocketTransport(socket()), SOON);
+        return new AgentClient(new UnixSocketTransport(socket()), TIMEOUT);
     }
 
     /** The sum of a metric of its member over all labels. The member must answer. */
     public double metric(String metric) throws IOException {
-        return new MetricsPage(endpoint).sum(metric, "");
+        return new MetricsClient(endpoint).sum(metric, "");
     }
 
     /** The metrics that the agent serves on its socket. */
-    public Exposition numbers() {
+    public Exposition metrics() {
         return Exposition.parse(
                 Commands.run(List.of("curl", "-fsS", "--unix-socket", socket().toString(), "http://agent/metrics")));
     }
@@ -208,27 +209,27 @@ public final class TestAgent {
      * Starts an operation with a short settle time, and does not wait for it. A cluster of one or two members may be
      * down meanwhile.
      */
-    public String order(OperationKind kind) throws AgentException {
-        return order(OperationRequest.of(kind)
+    public String submit(OperationKind kind) throws AgentException {
+        return submit(OperationRequest.of(kind)
                 .withReason("a test")
                 .withSettleSeconds(0.2)
                 .withAllowOutage(true));
     }
 
     /** Starts an operation and does not wait for it. Returns its id. */
-    public String order(OperationRequest request) throws AgentException {
+    public String submit(OperationRequest request) throws AgentException {
         return client().startOperation(request, UUID.randomUUID().toString()).id();
     }
 
     /** Starts a rollout, or only plans it. */
-    public RolloutView declare(RolloutRequest request) throws AgentException {
+    public RolloutView startRollout(RolloutRequest request) throws AgentException {
         return client().startRollout(request, UUID.randomUUID().toString());
     }
 
     /** Waits for the end of an operation, and returns all its events. */
     public List<OperationEvent> follow(String operation) throws AgentException {
         List<OperationEvent> events = new ArrayList<>();
-        try (EventStream<OperationEvent> stream = client().followOperation(operation, SOON)) {
+        try (EventStream<OperationEvent> stream = client().followOperation(operation, TIMEOUT)) {
             for (Optional<OperationEvent> next = stream.next(); next.isPresent(); next = stream.next()) {
                 events.add(next.get());
             }
@@ -237,43 +238,44 @@ public final class TestAgent {
     }
 
     /** Waits for the end of an operation, and returns its result. */
-    public OperationView end(String operation) throws AgentException {
+    public OperationView awaitResult(String operation) throws AgentException {
         List<OperationEvent> events = follow(operation);
         return events.get(events.size() - 1).operation();
     }
 
-    /** Carries out an operation like {@link #order(OperationKind)}. It must succeed. */
-    public OperationView carryOut(OperationKind kind) throws AgentException {
-        OperationView ended = end(order(kind));
-        if (ended.state() != OperationState.SUCCEEDED) {
-            throw new AssertionError("the " + kind.wireName() + " of " + name + " did not succeed: " + ended.message());
+    /** Carries out an operation like {@link #submit(OperationKind)}. It must succeed. */
+    public OperationView runToSuccess(OperationKind kind) throws AgentException {
+        OperationView result = awaitResult(submit(kind));
+        if (result.state() != OperationState.SUCCEEDED) {
+            throw new AssertionError(
+                    "the " + kind.wireName() + " of " + name + " did not succeed: " + result.message());
         }
-        return ended;
+        return result;
     }
 
     /** Kills the agent, without a chance to clean up; etcd keeps running. */
     public void kill() {
-        running().destroyForcibly();
-        awaitEnd();
+        requireProcess().destroyForcibly();
+        awaitExit();
     }
 
     /** Ends the agent in an orderly way; etcd keeps running. */
     public void terminate() {
-        if (inThisProcess == null) {
-            running().destroy();
-            awaitEnd();
+        if (embeddedAgent == null) {
+            requireProcess().destroy();
+            awaitExit();
             return;
         }
         try {
-            inThisProcess.close();
+            embeddedAgent.close();
         } catch (Exception e) {
             throw new IllegalStateException(name + " does not end", e);
         }
-        inThisProcess = null;
+        embeddedAgent = null;
     }
 
     /** Ends the agent in an orderly way, and starts it again as the setup says. Its etcd keeps running. */
-    public void startAnew() {
+    public void restart() {
         terminate();
         start();
     }
@@ -289,24 +291,24 @@ public final class TestAgent {
     }
 
     public long pid() {
-        return running().pid();
+        return requireProcess().pid();
     }
 
     private RunningProcess runningProcess() {
-        return RunningProcess.of(running().pid())
+        return RunningProcess.of(requireProcess().pid())
                 .orElseThrow(() -> new IllegalStateException(name + " has ended; it logged:\n" + log()));
     }
 
     /** Whether its member is the leader, as the member itself reports. */
-    public boolean leads() {
-        return new MetricsPage(endpoint).leads();
+    public boolean isLeader() {
+        return new MetricsClient(endpoint).isLeader();
     }
 
-    private void awaitEnd() {
-        Await.until(name + " has ended", SOON, () -> !running().isAlive());
+    private void awaitExit() {
+        Await.until(name + " has ended", TIMEOUT, () -> !requireProcess().isAlive());
     }
 
-    private Process running() {
+    private Process requireProcess() {
         if (process == null) {
             throw new IllegalStateException(name + " has no process of its own");
         }
@@ -315,39 +317,39 @@ public final class TestAgent {
 
     /** The etcd that is running on this agent's data directory. */
     public Optional<ProcessHandle> etcd() {
-        return etcdProcess().flatMap(found -> ProcessHandle.of(found.pid()));
+        return etcdProcess().flatMap(running -> ProcessHandle.of(running.pid()));
     }
 
     Optional<RunningProcess> etcdProcess() {
-        List<RunningProcess> found = RunningProcess.named("etcd", "ETCD_DATA_DIR=" + dataDirectory());
-        if (found.size() > 1) {
-            throw new AssertionError("two etcds on one data directory: " + found);
+        List<RunningProcess> matches = RunningProcess.findByEnvironment("etcd", "ETCD_DATA_DIR=" + dataDirectory());
+        if (matches.size() > 1) {
+            throw new AssertionError("two etcds on one data directory: " + matches);
         }
-        return found.stream().findFirst();
+        return matches.stream().findFirst();
     }
 
     /** Kills its etcd, as a crash does, and tells the observer that it was the test. */
     public void killEtcd(OutageObserver observer) {
         // The agent starts etcd with setsid(1), so for a moment the process is not etcd yet.
-        ProcessHandle etcd = Await.until("etcd of " + name + " runs", SOON, this::etcd, Optional::isPresent)
+        ProcessHandle etcd = Await.until("etcd of " + name + " runs", TIMEOUT, this::etcd, Optional::isPresent)
                 .orElseThrow();
-        observer.announce(name);
+        observer.expectKill(name);
         if (!etcd.destroyForcibly()) {
             throw new AssertionError("etcd of " + name + " ended before the test could end it");
         }
-        awaitGone(etcd);
+        awaitEtcdExit(etcd);
     }
 
-    private void awaitGone(ProcessHandle etcd) {
+    private void awaitEtcdExit(ProcessHandle etcd) {
         Await.until(
                 "etcd of " + name + " is gone",
-                SOON,
+                TIMEOUT,
                 () -> RunningProcess.of(etcd.pid()).isEmpty());
     }
 
     /** Ends the agent if it is running. */
-    void end() {
-        if (inThisProcess != null) {
+    void awaitResult() {
+        if (embeddedAgent != null) {
             terminate();
         } else if (process != null) {
             kill();
@@ -355,12 +357,12 @@ public final class TestAgent {
     }
 
     /** Kills its etcd. The agent starts it again only when it is told to, or when it is started itself. */
-    public void endEtcd() {
-        etcd().ifPresent(running -> {
-            if (!running.destroyForcibly() && running.isAlive()) {
+    public void destroyEtcd() {
+        etcd().ifPresent(etcdProcess -> {
+            if (!etcdProcess.destroyForcibly() && etcdProcess.isAlive()) {
                 throw new AssertionError("etcd of " + name + " cannot be killed");
             }
-            awaitGone(running);
+            awaitEtcdExit(etcdProcess);
         });
     }
 }

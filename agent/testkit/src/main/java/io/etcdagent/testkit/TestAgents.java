@@ -19,9 +19,9 @@ import java.util.stream.IntStream;
 /** A cluster of real etcd members, each with a real agent, on loopback addresses of its own. */
 public final class TestAgents implements AutoCloseable {
 
-    private static final Duration SOON = Duration.ofSeconds(60);
+    private static final Duration TIMEOUT = Duration.ofSeconds(60);
 
-    private final Path directory = FileTree.makeTemporary("etcd-agents-");
+    private final Path directory = FileTree.createTempDirectory("etcd-agents-");
     private final LoopbackAddresses range = LoopbackAddresses.reserve();
     private final AgentsSetup setup;
     private final Optional<Links> links;
@@ -34,15 +34,15 @@ public final class TestAgents implements AutoCloseable {
 
     /** Starts agents as a setup says, and waits until each is registered and sees a healthy cluster. */
     public static TestAgents start(AgentsSetup setup) {
-        TestAgents started = new TestAgents(setup);
+        TestAgents cluster = new TestAgents(setup);
         try {
-            IntStream.rangeClosed(1, setup.size()).forEach(number -> started.agents.add(started.agent(number)));
-            started.agents.forEach(TestAgent::start);
-            started.agents.forEach(TestAgent::awaitAnswer);
-            started.awaitHealthy();
-            return started;
+            IntStream.rangeClosed(1, setup.size()).forEach(number -> cluster.agents.add(cluster.createAgent(number)));
+            cluster.agents.forEach(TestAgent::start);
+            cluster.agents.forEach(TestAgent::awaitResponding);
+            cluster.awaitHealthy();
+            return cluster;
         } catch (RuntimeException | AssertionError e) {
-            started.close();
+            cluster.close();
             throw e;
         }
     }
@@ -57,9 +57,9 @@ public final class TestAgents implements AutoCloseable {
     }
 
     /** All links of an agent, including the one to its own member. The setup must have links. */
-    public List<Link> links(TestAgent from) {
+    public List<Link> links(TestAgent agent) {
         return links.orElseThrow(() -> new IllegalStateException("these agents have no links"))
-                .from(number(from));
+                .forAgent(number(agent));
     }
 
     private int number(TestAgent agent) {
@@ -77,7 +77,7 @@ public final class TestAgents implements AutoCloseable {
 
     /** The agent whose member is the leader, according to that agent. */
     public TestAgent leader() {
-        return Await.until("a member leads", SOON, this::leaders, leaders -> leaders.size() == 1)
+        return Await.until("a member leads", TIMEOUT, this::leaders, leaders -> leaders.size() == 1)
                 .get(0);
     }
 
@@ -85,25 +85,25 @@ public final class TestAgents implements AutoCloseable {
     private List<TestAgent> leaders() throws AgentException {
         List<TestAgent> leaders = new ArrayList<>();
         for (TestAgent agent : agents) {
-            if (leads(agent)) {
+            if (isLeader(agent)) {
                 leaders.add(agent);
             }
         }
         return leaders;
     }
 
-    private static boolean leads(TestAgent agent) throws AgentException {
-        String own = agent.client().health().node().memberId();
+    private static boolean isLeader(TestAgent agent) throws AgentException {
+        String localId = agent.client().health().node().memberId();
         return agent.client().members().members().stream()
-                .anyMatch(member -> member.leader() && member.id().equals(own));
+                .anyMatch(member -> member.leader() && member.id().equals(localId));
     }
 
     /** The agent whose member leads, according to the members themselves. Agents may be down. */
-    public TestAgent leading() {
+    public TestAgent leaderByMetrics() {
         return Await.until(
                         "a member leads",
-                        SOON,
-                        () -> agents.stream().filter(TestAgent::leads).findFirst(),
+                        TIMEOUT,
+                        () -> agents.stream().filter(TestAgent::isLeader).findFirst(),
                         Optional::isPresent)
                 .orElseThrow();
     }
@@ -114,18 +114,18 @@ public final class TestAgents implements AutoCloseable {
     }
 
     /** Waits until every member is healthy, and there is neither a restart lock nor a disruption record. */
-    public void awaitNothingHeld() {
+    public void awaitIdle() {
         awaitHealthy();
         Await.until(
                 "lock and record are free",
-                SOON,
+                TIMEOUT,
                 () -> agents.get(0).client().lock(),
                 lock -> lock.equals(new LockView(null, List.of(), null)));
     }
 
     /** Revokes the leases of all keys in the queue of the restart lock, as if those of dead agents had expired. */
     public void revokeLocks() {
-        Etcdctl etcd = new Etcdctl(leading().endpoint());
+        Etcdctl etcd = new Etcdctl(leaderByMetrics().endpoint());
         etcd.keys("/etcd-agent/lock/restart/")
                 .forEach(key -> etcd.run("lease", "revoke", key.substring(key.lastIndexOf('/') + 1)));
     }
@@ -135,52 +135,52 @@ public final class TestAgents implements AutoCloseable {
         agents.forEach(TestAgent::awaitReady);
         agents.forEach(agent -> Await.until(
                 agent.name() + " finds the cluster healthy",
-                SOON,
+                TIMEOUT,
                 () -> agent.client().freshHealth().cluster(),
                 cluster -> cluster.reasons().isEmpty()));
         // An agent that is not registered in etcd counts as missing, and then no rollout begins.
         Await.until(
                 "every agent is registered",
-                SOON,
+                TIMEOUT,
                 () -> agents.get(0).client().agents().agents().size() >= agents.size());
     }
 
     /**
      * Makes a new cluster out of an agent's member: etcd starts again without its data, and with another cluster token.
      */
-    public void makeClusterAnew(TestAgent agent) {
+    public void recreateCluster(TestAgent agent) {
         agent.terminate();
-        agent.endEtcd();
-        Path own = directory.resolve(agent.name());
-        Path environment = own.resolve("etcd.env");
+        agent.destroyEtcd();
+        Path nodeDirectory = directory.resolve(agent.name());
+        Path environment = nodeDirectory.resolve("etcd.env");
         try {
-            Files.move(own.resolve("data"), own.resolve("data-of-before"));
+            Files.move(nodeDirectory.resolve("data"), nodeDirectory.resolve("data-of-before"));
             String settings = Files.readString(environment, StandardCharsets.UTF_8);
             Files.writeString(environment, settings.replace("_TOKEN=", "_TOKEN=anew-"), StandardCharsets.UTF_8);
         } catch (IOException e) {
             throw new UncheckedIOException(e);
         }
         agent.start();
-        agent.awaitAnswer();
+        agent.awaitResponding();
     }
 
-    private TestAgent agent(int number) {
+    private TestAgent createAgent(int number) {
         String name = "node" + number;
-        Path own = FileTree.make(directory.resolve(name));
+        Path nodeDirectory = FileTree.createDirectories(directory.resolve(name));
         URI client = range.url("http", number, LoopbackAddresses.CLIENT_PORT);
         URI advertised = links.isEmpty()
                 ? client
-                : URI.create("http://" + Links.nameOf(number) + ":" + LoopbackAddresses.CLIENT_PORT);
+                : URI.create("http://" + Links.hostName(number) + ":" + LoopbackAddresses.CLIENT_PORT);
         // Twice etcd's defaults. On a busy machine a leader can be silent for more than a second, and an accidental
         // election changes the order of a rollout. With longer times, etcd would extend the shortest leases of the
         // tests.
         Map<String, String> etcd =
                 new HashMap<>(Map.of("ETCD_HEARTBEAT_INTERVAL", "200", "ETCD_ELECTION_TIMEOUT", "2000"));
-        etcd.putAll(range.memberSettings("http", own, number, setup.size()));
-        etcd.putAll(setup.etcd());
+        etcd.putAll(range.memberSettings("http", nodeDirectory, number, setup.size()));
+        etcd.putAll(setup.etcdSettings());
         etcd.put("ETCD_ADVERTISE_CLIENT_URLS", advertised.toString());
-        Path environment = own.resolve("etcd.env");
-        Path hosts = own.resolve("hosts");
+        Path environment = nodeDirectory.resolve("etcd.env");
+        Path hosts = nodeDirectory.resolve("hosts");
         List<String> lines = new ArrayList<>();
         // packaging/test.sh looks for this, to end processes that are left over from a test that it has stopped.
         Optional.ofNullable(System.getenv("TEST_JOB")).ifPresent(job -> lines.add("TEST_JOB=" + job));
@@ -188,44 +188,44 @@ public final class TestAgents implements AutoCloseable {
         try {
             Files.write(environment, lines, StandardCharsets.UTF_8);
             if (links.isPresent()) {
-                Files.writeString(hosts, links.get().hostsOf(number), StandardCharsets.UTF_8);
+                Files.writeString(hosts, links.get().hostsFile(number), StandardCharsets.UTF_8);
             }
         } catch (IOException e) {
             throw new UncheckedIOException(e);
         }
         // Program and log are outside of the state directory, because tests fill or remove that.
         TestAgent agent = new TestAgent(
-                own,
+                nodeDirectory,
                 client,
-                settings(number, own, advertised),
+                settings(number, nodeDirectory, advertised),
                 links.isEmpty() ? List.of() : List.of("-Djdk.net.hosts.file=" + hosts),
                 setup.program(),
                 setup.embedded());
-        agent.startEtcdAgain();
+        agent.restoreEtcdBinary();
         return agent;
     }
 
-    private Map<String, String> settings(int number, Path own, URI advertised) {
+    private Map<String, String> settings(int number, Path nodeDirectory, URI advertised) {
         Map<String, String> settings = new HashMap<>(Map.of(
                 "ETCD_AGENT_SOCKET",
-                own.resolve("agent.sock").toString(),
+                nodeDirectory.resolve("agent.sock").toString(),
                 "ETCD_AGENT_STATE_DIR",
-                own.resolve("state").toString(),
+                nodeDirectory.resolve("state").toString(),
                 AgentProgram.ETCD_DIRECTORY_VARIABLE,
-                own.toString(),
+                nodeDirectory.toString(),
                 "ETCD_AGENT_HEALTH_INTERVAL",
                 "1"));
         if (links.isPresent()) {
             // Otherwise the agent would find the address at which its etcd listens, and bypass the links.
             settings.put("ETCD_AGENT_ENDPOINT", advertised.toString());
         }
-        setup.remote().ifPresent(authority -> settings.putAll(remote(number, authority)));
+        setup.remoteCa().ifPresent(ca -> settings.putAll(remoteSettings(number, ca)));
         return settings;
     }
 
-    private Map<String, String> remote(int number, TestCertificates authority) {
+    private Map<String, String> remoteSettings(int number, TestCertificates ca) {
         String address = range.address(number);
-        TestCertificates.Issued issued = authority.issue("agent-" + address, List.of("IP:" + address));
+        TestCertificates.IssuedCertificate issued = ca.issue("agent-" + address, List.of("IP:" + address));
         return Map.of(
                 "ETCD_AGENT_LISTEN",
                 address + ":" + AgentsSetup.REMOTE_PORT,
@@ -234,7 +234,7 @@ public final class TestAgents implements AutoCloseable {
                 "ETCD_AGENT_LISTEN_KEY",
                 issued.key().toString(),
                 "ETCD_AGENT_LISTEN_CACERT",
-                authority.ca().toString(),
+                ca.ca().toString(),
                 "ETCD_AGENT_REMOTE_OBSERVE",
                 "cn:" + AgentsSetup.OBSERVER,
                 "ETCD_AGENT_REMOTE_OPERATE",
@@ -242,13 +242,14 @@ public final class TestAgents implements AutoCloseable {
     }
 
     /** Keeps the logs of agents and members after the test, to find out why it failed. */
-    private void keepLogs(TestAgent agent) {
-        Path kept = Path.of("target", "agent-logs", directory.getFileName().toString(), agent.name());
+    private void saveLogs(TestAgent agent) {
+        Path targetDirectory =
+                Path.of("target", "agent-logs", directory.getFileName().toString(), agent.name());
         try {
-            Files.createDirectories(kept);
+            Files.createDirectories(targetDirectory);
             for (Path log : List.of(agent.logFile(), agent.etcdLog())) {
                 if (Files.exists(log)) {
-                    Files.copy(log, kept.resolve(log.getFileName()));
+                    Files.copy(log, targetDirectory.resolve(log.getFileName()));
                 }
             }
         } catch (IOException e) {
@@ -258,9 +259,9 @@ public final class TestAgents implements AutoCloseable {
 
     @Override
     public void close() {
-        agents.forEach(TestAgent::end);
-        agents.forEach(TestAgent::endEtcd);
-        agents.forEach(this::keepLogs);
+        agents.forEach(TestAgent::awaitResult);
+        agents.forEach(TestAgent::destroyEtcd);
+        agents.forEach(this::saveLogs);
         links.ifPresent(Links::close);
         range.close();
         FileTree.delete(directory);

@@ -15,15 +15,15 @@ import java.util.List;
  */
 public final class TestCertificates {
 
-    private static final String DAYS = "10";
+    private static final String VALIDITY_DAYS = "10";
     private static final List<String> ELLIPTIC_CURVE = List.of("-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256");
     private static final List<String> RSA = List.of("-newkey", "rsa:2048");
-    private static final String SERVERS_AND_CLIENTS = "serverAuth,clientAuth";
+    private static final String SERVER_AND_CLIENT_AUTH = "serverAuth,clientAuth";
 
     private final Path directory;
-    private final Issued authority;
+    private final IssuedCertificate authority;
 
-    private TestCertificates(Path directory, Issued authority) {
+    private TestCertificates(Path directory, IssuedCertificate authority) {
         this.directory = directory;
         this.authority = authority;
     }
@@ -34,14 +34,15 @@ public final class TestCertificates {
      * @param certificate PEM
      * @param key PEM, PKCS#8
      */
-    public record Issued(Path certificate, Path key) {}
+    public record IssuedCertificate(Path certificate, Path key) {}
 
     /** Creates a directory with a new authority. */
     public static TestCertificates create(Path directory) {
-        FileTree.make(directory);
-        Issued authority = new Issued(directory.resolve("ca.pem"), directory.resolve("ca-key.pem"));
-        List<String> command = withNewKey("/CN=test authority", ELLIPTIC_CURVE, authority.key());
-        command.addAll(List.of("-x509", "-days", DAYS, "-addext", "keyUsage=critical,keyCertSign,cRLSign"));
+        FileTree.createDirectories(directory);
+        IssuedCertificate authority =
+                new IssuedCertificate(directory.resolve("ca.pem"), directory.resolve("ca-key.pem"));
+        List<String> command = requestCommand("/CN=test authority", ELLIPTIC_CURVE, authority.key());
+        command.addAll(List.of("-x509", "-days", VALIDITY_DAYS, "-addext", "keyUsage=critical,keyCertSign,cRLSign"));
         command.addAll(List.of("-out", authority.certificate().toString()));
         Commands.run(command);
         return new TestCertificates(directory, authority);
@@ -57,19 +58,21 @@ public final class TestCertificates {
      * @param name the common name, with which the names of the files begin
      * @param subjectAltNames as openssl writes them: {@code IP:127.0.0.1}, {@code DNS:localhost}
      */
-    public Issued issue(String name, List<String> subjectAltNames) {
-        return issueTo("/CN=" + name, name, subjectAltNames);
+    public IssuedCertificate issue(String name, List<String> subjectAltNames) {
+        return issueWithSubject("/CN=" + name, name, subjectAltNames);
     }
 
     /** Issues a certificate that expired a day ago. */
-    public Issued issueExpired(String name, List<String> subjectAltNames) {
-        return issue("/CN=" + name, name, subjectAltNames, SERVERS_AND_CLIENTS, ELLIPTIC_CURVE, "-1");
+    public IssuedCertificate issueExpired(String name, List<String> subjectAltNames) {
+        return issue("/CN=" + name, name, subjectAltNames, SERVER_AND_CLIENT_AUTH, ELLIPTIC_CURVE, "-1");
     }
 
     /** Issues a certificate that becomes valid in ten years. */
-    public Issued issueNotYetValid(String name, List<String> subjectAltNames) {
-        Issued issued = new Issued(directory.resolve(name + ".pem"), directory.resolve(name + "-key.pem"));
-        Path request = request("/CN=" + name, name, subjectAltNames, SERVERS_AND_CLIENTS, ELLIPTIC_CURVE, issued.key());
+    public IssuedCertificate issueNotYetValid(String name, List<String> subjectAltNames) {
+        IssuedCertificate issued =
+                new IssuedCertificate(directory.resolve(name + ".pem"), directory.resolve(name + "-key.pem"));
+        Path request = createRequest(
+                "/CN=" + name, name, subjectAltNames, SERVER_AND_CLIENT_AUTH, ELLIPTIC_CURVE, issued.key());
         Path database = directory.resolve("index.txt");
         Path settings = directory.resolve("ca.cnf");
         try {
@@ -91,56 +94,62 @@ public final class TestCertificates {
             throw new UncheckedIOException(e);
         }
         String year = Integer.toString(Year.now(ZoneOffset.UTC).getValue() + 10);
-        List<String> sign = new ArrayList<>(List.of("openssl", "ca", "-batch", "-notext"));
-        sign.addAll(List.of("-config", settings.toString(), "-in", request.toString()));
-        sign.addAll(List.of("-cert", authority.certificate().toString()));
-        sign.addAll(List.of("-keyfile", authority.key().toString()));
-        sign.addAll(List.of("-startdate", year + "0101000000Z", "-enddate", year + "0201000000Z"));
-        sign.addAll(List.of("-out", issued.certificate().toString()));
-        Commands.run(sign);
+        List<String> command = new ArrayList<>(List.of("openssl", "ca", "-batch", "-notext"));
+        command.addAll(List.of("-config", settings.toString(), "-in", request.toString()));
+        command.addAll(List.of("-cert", authority.certificate().toString()));
+        command.addAll(List.of("-keyfile", authority.key().toString()));
+        command.addAll(List.of("-startdate", year + "0101000000Z", "-enddate", year + "0201000000Z"));
+        command.addAll(List.of("-out", issued.certificate().toString()));
+        Commands.run(command);
         return issued;
     }
 
-    public Issued issueWithRsaKey(String name, List<String> subjectAltNames) {
-        return issue("/CN=" + name, name, subjectAltNames, SERVERS_AND_CLIENTS, RSA, DAYS);
+    public IssuedCertificate issueWithRsaKey(String name, List<String> subjectAltNames) {
+        return issue("/CN=" + name, name, subjectAltNames, SERVER_AND_CLIENT_AUTH, RSA, VALIDITY_DAYS);
     }
 
-    public Issued issueForServers(String name, List<String> subjectAltNames) {
-        return issue("/CN=" + name, name, subjectAltNames, "serverAuth", ELLIPTIC_CURVE, DAYS);
+    public IssuedCertificate issueForServers(String name, List<String> subjectAltNames) {
+        return issue("/CN=" + name, name, subjectAltNames, "serverAuth", ELLIPTIC_CURVE, VALIDITY_DAYS);
     }
 
     /**
      * Issues a certificate to any subject.
      *
      * @param subject as openssl writes it: {@code /O=somebody/CN=somewhere}
-     * @param file with which the names of the files begin
+     * @param baseName with which the names of the files begin
      */
-    public Issued issueTo(String subject, String file, List<String> subjectAltNames) {
-        return issue(subject, file, subjectAltNames, SERVERS_AND_CLIENTS, ELLIPTIC_CURVE, DAYS);
+    public IssuedCertificate issueWithSubject(String subject, String baseName, List<String> subjectAltNames) {
+        return issue(subject, baseName, subjectAltNames, SERVER_AND_CLIENT_AUTH, ELLIPTIC_CURVE, VALIDITY_DAYS);
     }
 
-    private Issued issue(
+    private IssuedCertificate issue(
             String subject,
             String name,
             List<String> subjectAltNames,
             String usage,
-            List<String> keyKind,
+            List<String> keyOptions,
             String days) {
-        Issued issued = new Issued(directory.resolve(name + ".pem"), directory.resolve(name + "-key.pem"));
-        Path request = request(subject, name, subjectAltNames, usage, keyKind, issued.key());
-        List<String> sign = new ArrayList<>(List.of("openssl", "x509", "-req", "-in", request.toString()));
-        sign.addAll(List.of("-CA", authority.certificate().toString()));
-        sign.addAll(List.of("-CAkey", authority.key().toString(), "-CAcreateserial"));
-        sign.addAll(List.of("-copy_extensions", "copyall", "-days", days));
-        sign.addAll(List.of("-out", issued.certificate().toString()));
-        Commands.run(sign);
+        IssuedCertificate issued =
+                new IssuedCertificate(directory.resolve(name + ".pem"), directory.resolve(name + "-key.pem"));
+        Path request = createRequest(subject, name, subjectAltNames, usage, keyOptions, issued.key());
+        List<String> command = new ArrayList<>(List.of("openssl", "x509", "-req", "-in", request.toString()));
+        command.addAll(List.of("-CA", authority.certificate().toString()));
+        command.addAll(List.of("-CAkey", authority.key().toString(), "-CAcreateserial"));
+        command.addAll(List.of("-copy_extensions", "copyall", "-days", days));
+        command.addAll(List.of("-out", issued.certificate().toString()));
+        Commands.run(command);
         return issued;
     }
 
-    private Path request(
-            String subject, String name, List<String> subjectAltNames, String usage, List<String> keyKind, Path key) {
+    private Path createRequest(
+            String subject,
+            String name,
+            List<String> subjectAltNames,
+            String usage,
+            List<String> keyOptions,
+            Path key) {
         Path request = directory.resolve(name + ".csr");
-        List<String> command = withNewKey(subject, keyKind, key);
+        List<String> command = requestCommand(subject, keyOptions, key);
         command.addAll(
                 List.of("-addext", "basicConstraints=critical,CA:FALSE", "-addext", "extendedKeyUsage=" + usage));
         command.addAll(List.of("-addext", "subjectAltName=" + String.join(",", subjectAltNames)));
@@ -149,9 +158,9 @@ public final class TestCertificates {
         return request;
     }
 
-    private static List<String> withNewKey(String subject, List<String> keyKind, Path key) {
+    private static List<String> requestCommand(String subject, List<String> keyOptions, Path key) {
         List<String> command = new ArrayList<>(List.of("openssl", "req", "-new", "-nodes", "-sha256"));
-        command.addAll(keyKind);
+        command.addAll(keyOptions);
         command.addAll(List.of("-subj", subject, "-keyout", key.toString()));
         return command;
     }

@@ -35,32 +35,32 @@ import java.util.concurrent.atomic.AtomicInteger;
 public final class Workload implements AutoCloseable {
 
     /** Keeps the load small on a machine that runs the whole cluster. */
-    private static final Duration USUAL_PAUSE = Duration.ofMillis(10);
+    private static final Duration DEFAULT_WRITE_INTERVAL = Duration.ofMillis(10);
 
-    private static final Duration READ_WITHIN = Duration.ofSeconds(60);
-    private static final Duration END_WITHIN = Duration.ofSeconds(60);
+    private static final Duration READ_TIMEOUT = Duration.ofSeconds(60);
+    private static final Duration STOP_TIMEOUT = Duration.ofSeconds(60);
 
     /** How many keys to read at once. They are far smaller than the 4 MiB that gRPC accepts as one answer. */
-    private static final int PAGE = 1_000;
+    private static final int PAGE_SIZE = 1_000;
 
     private final List<Member> members;
-    private final Duration pause;
+    private final Duration writeInterval;
     private final List<Writer> writers = new ArrayList<>();
 
     /**
      * An acknowledged write that a member does not have. {@code found} is the value that it has instead; empty if it
      * has none.
      */
-    public record LostWrite(URI member, String key, String value, Optional<String> found) {}
+    public record LostWrite(URI member, String key, String value, Optional<String> actualValue) {}
 
-    private Workload(List<Member> members, Duration pause) {
+    private Workload(List<Member> members, Duration writeInterval) {
         this.members = members;
-        this.pause = pause;
+        this.writeInterval = writeInterval;
     }
 
     /** Starts that many writers on a cluster without TLS. */
     public static Workload start(List<URI> endpoints, int writers) {
-        return start(endpoints, writers, Optional.empty(), USUAL_PAUSE);
+        return start(endpoints, writers, Optional.empty(), DEFAULT_WRITE_INTERVAL);
     }
 
     /**
@@ -68,17 +68,20 @@ public final class Workload implements AutoCloseable {
      *
      * @param endpoints the client URL of every member; each writer begins with another one
      * @param tls empty for plain connections
-     * @param pause how long each writer waits after each write
+     * @param writeInterval how long each writer waits after each write
      */
-    public static Workload start(List<URI> endpoints, int writers, Optional<SslContext> tls, Duration pause) {
-        Workload load = new Workload(
-                endpoints.stream().map(endpoint -> Member.at(endpoint, tls)).toList(), pause);
+    public static Workload start(List<URI> endpoints, int writers, Optional<SslContext> tls, Duration writeInterval) {
+        Workload workload = new Workload(
+                endpoints.stream()
+                        .map(endpoint -> Member.connect(endpoint, tls))
+                        .toList(),
+                writeInterval);
         String prefix = "/written/" + UUID.randomUUID() + "/";
         for (int number = 0; number < writers; number++) {
-            load.writers.add(load.new Writer(prefix + number + "/", number));
+            workload.writers.add(workload.new Writer(prefix + number + "/", number));
         }
-        load.writers.forEach(Thread::start);
-        return load;
+        workload.writers.forEach(Thread::start);
+        return workload;
     }
 
     public int acknowledged() {
@@ -86,18 +89,15 @@ public final class Workload implements AutoCloseable {
     }
 
     /** The longest time that any single writer had to wait for an acknowledgement, after its first one. */
-    public Duration longestStall() {
-        return writers.stream()
-                .map(Writer::longestStall)
-                .max(Duration::compareTo)
-                .orElse(Duration.ZERO);
+    public Duration maxStall() {
+        return writers.stream().map(Writer::maxStall).max(Duration::compareTo).orElse(Duration.ZERO);
     }
 
     /** Waits until each writer has that many more acknowledged writes. */
-    public void awaitMore(int more, Duration within) {
+    public void awaitMore(int count, Duration timeout) {
         for (Writer writer : writers) {
-            int enough = writer.acknowledged() + more;
-            Await.until(more + " more writes are acknowledged", within, () -> writer.acknowledged() >= enough);
+            int target = writer.acknowledged() + count;
+            Await.until(count + " more writes are acknowledged", timeout, () -> writer.acknowledged() >= target);
         }
     }
 
@@ -107,21 +107,21 @@ public final class Workload implements AutoCloseable {
      * @return the acknowledged writes that are missing. An empty list proves something only if {@link #acknowledged} is
      *     not 0.
      */
-    public List<LostWrite> endAndFindLost() {
-        end();
+    public List<LostWrite> stopAndFindLostWrites() {
+        stop();
         List<LostWrite> lost = new ArrayList<>();
         for (Member member : members) {
             member.channel().resetConnectBackoff();
-            writers.forEach(writer -> lost.addAll(writer.lostAt(member)));
+            writers.forEach(writer -> lost.addAll(writer.findLostWrites(member)));
         }
         return lost;
     }
 
-    private void end() {
-        writers.forEach(writer -> writer.ended = true);
+    private void stop() {
+        writers.forEach(writer -> writer.stopped = true);
         for (Writer writer : writers) {
             try {
-                writer.join(END_WITHIN.toMillis());
+                writer.join(STOP_TIMEOUT.toMillis());
             } catch (InterruptedException e) {
                 Thread.currentThread().interrupt();
             }
@@ -129,21 +129,21 @@ public final class Workload implements AutoCloseable {
                 throw new AssertionError(writer.getName() + " does not end");
             }
             // A second attempt of a write could otherwise restore a key that the test deletes after the end.
-            Await.until("all writes are answered", END_WITHIN, () -> writer.underWay.get() == 0);
+            Await.until("all writes are answered", STOP_TIMEOUT, () -> writer.inFlight.get() == 0);
         }
     }
 
     @Override
     public void close() {
-        end();
+        stop();
         members.forEach(member -> member.channel().shutdownNow());
     }
 
     private record Member(URI endpoint, ManagedChannel channel) {
 
-        private static final Duration CALL_WITHIN = Duration.ofSeconds(5);
+        private static final Duration CALL_TIMEOUT = Duration.ofSeconds(5);
 
-        static Member at(URI endpoint, Optional<SslContext> tls) {
+        static Member connect(URI endpoint, Optional<SslContext> tls) {
             NettyChannelBuilder builder = NettyChannelBuilder.forAddress(endpoint.getHost(), endpoint.getPort());
             return new Member(
                     endpoint,
@@ -152,26 +152,26 @@ public final class Workload implements AutoCloseable {
                             .build());
         }
 
-        KVFutureStub keys() {
-            return KVGrpc.newFutureStub(channel).withDeadlineAfter(CALL_WITHIN.toMillis(), TimeUnit.MILLISECONDS);
+        KVFutureStub kvStub() {
+            return KVGrpc.newFutureStub(channel).withDeadlineAfter(CALL_TIMEOUT.toMillis(), TimeUnit.MILLISECONDS);
         }
 
         /** Reads with a linearizable read, and tries again until the member answers. */
         Map<String, String> read(String prefix) {
-            byte[] end = prefix.getBytes(StandardCharsets.UTF_8);
-            end[end.length - 1]++;
+            byte[] rangeEnd = prefix.getBytes(StandardCharsets.UTF_8);
+            rangeEnd[rangeEnd.length - 1]++;
             RangeRequest range = RangeRequest.newBuilder()
                     .setKey(ByteString.copyFromUtf8(prefix))
-                    .setRangeEnd(ByteString.copyFrom(end))
+                    .setRangeEnd(ByteString.copyFrom(rangeEnd))
                     .build();
-            List<KeyValue> found = Await.until(
+            List<KeyValue> keyValues = Await.until(
                     endpoint + " reads what was written",
-                    READ_WITHIN,
-                    () -> keys().range(range).get().getKvsList(),
-                    any -> true);
+                    READ_TIMEOUT,
+                    () -> kvStub().range(range).get().getKvsList(),
+                    ignored -> true);
             Map<String, String> values = new HashMap<>();
-            found.forEach(each ->
-                    values.put(each.getKey().toStringUtf8(), each.getValue().toStringUtf8()));
+            keyValues.forEach(keyValue -> values.put(
+                    keyValue.getKey().toStringUtf8(), keyValue.getValue().toStringUtf8()));
             return values;
         }
     }
@@ -179,44 +179,44 @@ public final class Workload implements AutoCloseable {
     /** Writes one key after the other, each with a value of its own, so that a write may be sent twice. */
     private final class Writer extends Thread {
 
-        private static final Duration WRITE_WITHIN = Duration.ofSeconds(5);
+        private static final Duration WRITE_TIMEOUT = Duration.ofSeconds(5);
 
         /**
          * After this time, the next member is asked as well. If a follower forwards a proposal while the leader
          * changes, etcd drops it and tells nobody. A client that only waits would then stall for seconds.
          */
-        private static final Duration NEXT_MEMBER_AFTER = Duration.ofMillis(50);
+        private static final Duration HEDGE_DELAY = Duration.ofMillis(50);
 
         private final String prefix;
-        private final int first;
-        private final AtomicInteger underWay = new AtomicInteger();
-        private volatile boolean ended;
+        private final int firstMember;
+        private final AtomicInteger inFlight = new AtomicInteger();
+        private volatile boolean stopped;
 
         // Guarded by "this".
         private final BitSet acknowledged = new BitSet();
-        private long lastNanos = System.nanoTime();
-        private long longestStallNanos;
+        private long lastAckNanos = System.nanoTime();
+        private long maxStallNanos;
 
-        Writer(String prefix, int first) {
-            super("writer-" + first);
+        Writer(String prefix, int firstMember) {
+            super("writer-" + firstMember);
             this.prefix = prefix;
-            this.first = first;
+            this.firstMember = firstMember;
             setDaemon(true);
         }
 
         @Override
         public void run() {
             try {
-                for (int number = 0; !ended; number++) {
+                for (int number = 0; !stopped; number++) {
                     if (write(number)) {
-                        noteAcknowledged(number);
+                        recordAcknowledged(number);
                     }
-                    TimeUnit.MILLISECONDS.sleep(pause.toMillis());
+                    TimeUnit.MILLISECONDS.sleep(writeInterval.toMillis());
                 }
             } catch (InterruptedException e) {
                 Thread.currentThread().interrupt();
             } finally {
-                noteStall();
+                recordStall();
             }
         }
 
@@ -225,83 +225,85 @@ public final class Workload implements AutoCloseable {
                     .setKey(ByteString.copyFromUtf8(key(number)))
                     .setValue(ByteString.copyFromUtf8(value(number)))
                     .build();
-            long begin = System.nanoTime();
+            long startNanos = System.nanoTime();
             BlockingQueue<Boolean> outcomes = new LinkedBlockingQueue<>();
-            for (int asked = 0; System.nanoTime() - begin < WRITE_WITHIN.toNanos(); asked++) {
-                ListenableFuture<?> answer =
-                        members.get((first + asked) % members.size()).keys().put(put);
-                underWay.incrementAndGet();
-                answer.addListener(
+            for (int attempt = 0; System.nanoTime() - startNanos < WRITE_TIMEOUT.toNanos(); attempt++) {
+                ListenableFuture<?> response = members.get((firstMember + attempt) % members.size())
+                        .kvStub()
+                        .put(put);
+                inFlight.incrementAndGet();
+                response.addListener(
                         () -> {
-                            outcomes.add(succeeded(answer));
-                            underWay.decrementAndGet();
+                            outcomes.add(succeeded(response));
+                            inFlight.decrementAndGet();
                         },
                         MoreExecutors.directExecutor());
-                Boolean outcome = outcomes.poll(NEXT_MEMBER_AFTER.toMillis(), TimeUnit.MILLISECONDS);
+                Boolean outcome = outcomes.poll(HEDGE_DELAY.toMillis(), TimeUnit.MILLISECONDS);
                 if (Boolean.TRUE.equals(outcome)) {
                     return true;
                 }
-                if (outcome != null && (asked + 1) % members.size() == 0) {
+                if (outcome != null && (attempt + 1) % members.size() == 0) {
                     // All members refuse immediately. Wait, so that this is no busy loop.
-                    TimeUnit.MILLISECONDS.sleep(NEXT_MEMBER_AFTER.toMillis());
+                    TimeUnit.MILLISECONDS.sleep(HEDGE_DELAY.toMillis());
                 }
             }
             return outcomes.contains(true);
         }
 
-        private static boolean succeeded(ListenableFuture<?> done) {
+        private static boolean succeeded(ListenableFuture<?> future) {
             try {
-                Futures.getDone(done);
+                Futures.getDone(future);
                 return true;
             } catch (ExecutionException e) {
                 return false;
             }
         }
 
-        private synchronized void noteAcknowledged(int number) {
+        private synchronized void recordAcknowledged(int number) {
             // Before the first one, the writer only connects.
             if (!acknowledged.isEmpty()) {
-                noteStall();
+                recordStall();
             }
             acknowledged.set(number);
-            lastNanos = System.nanoTime();
+            lastAckNanos = System.nanoTime();
         }
 
-        private synchronized void noteStall() {
-            longestStallNanos = Math.max(longestStallNanos, System.nanoTime() - lastNanos);
+        private synchronized void recordStall() {
+            maxStallNanos = Math.max(maxStallNanos, System.nanoTime() - lastAckNanos);
         }
 
         synchronized int acknowledged() {
             return acknowledged.cardinality();
         }
 
-        synchronized Duration longestStall() {
-            return Duration.ofNanos(longestStallNanos);
+        synchronized Duration maxStall() {
+            return Duration.ofNanos(maxStallNanos);
         }
 
-        synchronized List<LostWrite> lostAt(Member member) {
+        synchronized List<LostWrite> findLostWrites(Member member) {
             List<LostWrite> lost = new ArrayList<>();
             Map<String, String> page = Map.of();
             int pageNumber = -1;
             for (int number : acknowledged.stream().toArray()) {
-                if (number / PAGE != pageNumber) {
-                    pageNumber = number / PAGE;
-                    page = member.read(page(pageNumber));
+                if (number / PAGE_SIZE != pageNumber) {
+                    pageNumber = number / PAGE_SIZE;
+                    page = member.read(pagePrefix(pageNumber));
                 }
-                String found = page.get(key(number));
-                if (!value(number).equals(found)) {
-                    lost.add(new LostWrite(member.endpoint(), key(number), value(number), Optional.ofNullable(found)));
+                String actualValue = page.get(key(number));
+                if (!value(number).equals(actualValue)) {
+                    lost.add(new LostWrite(
+                            member.endpoint(), key(number), value(number), Optional.ofNullable(actualValue)));
                 }
             }
             return lost;
         }
 
-        private String page(int page) {
+        private String pagePrefix(int page) {
             return prefix + page + "/";
         }
 
         private String key(int number) {
-            return page(number / PAGE) + number;
+            return pagePrefix(number / PAGE_SIZE) + number;
         }
 
         private String value(int number) {

@@ -15,7 +15,7 @@ import org.junit.jupiter.api.TestInstance;
 @TestInstance(TestInstance.Lifecycle.PER_CLASS)
 final class OutageObserverTest {
 
-    private static final Duration SOON = Duration.ofSeconds(60);
+    private static final Duration TIMEOUT = Duration.ofSeconds(60);
 
     private LocalCluster cluster;
 
@@ -30,57 +30,59 @@ final class OutageObserverTest {
     }
 
     @Test
-    void onlyACrashThatWasAnnouncedIsTheTests() {
-        EtcdProcess member = cluster.member(0);
+    void outages_classifiesStopExpectedKillAndCrash() {
+        EtcdProcess member = cluster.createMember(0);
         try (OutageObserver observer = OutageObserver.ofMembers(cluster.members())) {
             assertEquals(List.of(), observer.outages());
             member.stop();
             assertEquals(
                     List.of(Optional.empty()),
-                    observer.outages().stream().map(Outage::ended).toList());
-            startAgain(observer, member);
-            observer.announce(member.name());
+                    observer.outages().stream().map(Outage::end).toList());
+            restart(observer, member);
+            observer.expectKill(member.name());
             member.kill();
-            startAgain(observer, member);
+            restart(observer, member);
             member.kill();
-            startAgain(observer, member);
+            restart(observer, member);
 
             assertEquals(
                     List.of(Cause.AGENT, Cause.TEST, Cause.UNEXPLAINED),
                     observer.outages().stream().map(Outage::cause).toList());
             assertEquals(List.of(member.name(), member.name()), observer.stoppedMembers());
-            assertEquals(List.of(), observer.twoDownOnPurpose());
+            assertEquals(List.of(), observer.overlappingPlannedOutages());
         }
     }
 
     @Test
-    void membersThatAreDownTogetherAreFound() {
-        EtcdProcess first = cluster.member(0);
-        EtcdProcess second = cluster.member(1);
+    void outages_twoMembersDown_detectsOverlap() {
+        EtcdProcess first = cluster.createMember(0);
+        EtcdProcess second = cluster.createMember(1);
         try (OutageObserver observer = OutageObserver.ofMembers(cluster.members())) {
-            observer.announce(first.name());
+            observer.expectKill(first.name());
             first.kill();
             second.stop();
-            startAgain(observer, first, second);
-            assertEquals(1, observer.stoppedWhileAnotherWasDown().size());
-            assertEquals(List.of(), observer.twoDownOnPurpose());
+            restart(observer, first, second);
+            assertEquals(1, observer.stopsDuringOtherOutages().size());
+            assertEquals(List.of(), observer.overlappingPlannedOutages());
 
             first.stop();
             second.stop();
-            startAgain(observer, first, second);
+            restart(observer, first, second);
             assertEquals(
-                    1, observer.twoDownOnPurpose().size(), observer.outages().toString());
+                    1,
+                    observer.overlappingPlannedOutages().size(),
+                    observer.outages().toString());
         }
     }
 
     /** Also waits for the observer: a member is healthy a moment before it serves clients. */
-    private void startAgain(OutageObserver observer, EtcdProcess... members) {
+    private void restart(OutageObserver observer, EtcdProcess... members) {
         List.of(members).forEach(EtcdProcess::start);
-        cluster.awaitHealthy(SOON);
+        cluster.awaitHealthy(TIMEOUT);
         Await.until(
                 "the outages are over",
-                SOON,
+                TIMEOUT,
                 observer::outages,
-                outages -> outages.stream().allMatch(outage -> outage.ended().isPresent()));
+                outages -> outages.stream().allMatch(outage -> outage.end().isPresent()));
     }
 }

@@ -29,61 +29,61 @@ final class OutageTimesTest {
 
     private Process process;
     private Path log;
-    private OutageObserver.Member member;
+    private OutageObserver.MemberTracker member;
 
     @BeforeEach
-    void watch() throws IOException {
+    void setUp() throws IOException {
         log = Files.writeString(
                 directory.resolve("etcd.log"), line("2024-05-01T09:59:59.000Z", "received signal; shutting down"));
         process = new ProcessBuilder("sleep", "600").start();
-        member = OutageObserver.Member.logging("a", log, () -> RunningProcess.of(process.pid()));
+        member = OutageObserver.MemberTracker.withLog("a", log, () -> RunningProcess.of(process.pid()));
     }
 
     @AfterEach
-    void end() {
+    void tearDown() {
         process.destroyForcibly();
     }
 
     @Test
-    void whatHappenedBetweenTwoLooksHasTheTimeOfItsLogLine() throws IOException {
+    void poll_eventsBetweenPolls_useLogTimestamps() throws IOException {
         append(line("2024-05-01T10:00:01.300Z", "received signal; shutting down"));
         append(line(
                 "2024-05-01T12:00:01.700+0200", "serving client traffic insecurely; this is strongly discouraged!"));
-        member.look(look(1), look(2));
+        member.poll(tick(1), tick(2));
         assertEquals(
                 List.of(new Outage("a", Cause.AGENT, Duration.ofMillis(1_300), Optional.of(Duration.ofMillis(1_700)))),
                 member.outages());
     }
 
     @Test
-    void timesOfAChangedClockAreIgnored() throws IOException {
+    void poll_clockJump_ignoresLogTimestamps() throws IOException {
         append(line("2024-05-01T11:00:01.300Z", "received signal; shutting down"));
-        member.look(look(1), look(2));
+        member.poll(tick(1), tick(2));
         append(line("2024-05-01T09:00:03.700Z", "serving client traffic insecurely; this is strongly discouraged!"));
-        member.look(look(3), look(4));
+        member.poll(tick(3), tick(4));
         assertEquals(
                 List.of(new Outage("a", Cause.AGENT, Duration.ofSeconds(2), Optional.of(Duration.ofSeconds(3)))),
                 member.outages());
     }
 
     @Test
-    void aLineThatIsNotWholeYetWaitsForItsEnd() throws IOException {
+    void poll_incompleteLine_isDeferred() throws IOException {
         String line = line("2024-05-01T10:00:01.300Z", "received signal; shutting down");
         append(line.substring(0, line.length() - 10));
-        member.look(look(1), look(2));
+        member.poll(tick(1), tick(2));
         assertEquals(List.of(), member.outages());
         append(line.substring(line.length() - 10));
-        member.look(look(2), look(3));
+        member.poll(tick(2), tick(3));
         assertEquals(1, member.outages().size());
     }
 
     @Test
-    void whatAnAgentEndsAfterTheTestDidIsAnOutageOfItsOwn() throws IOException {
-        member.announce(Duration.ofSeconds(1));
+    void poll_signalAfterExpectedKill_startsNewOutage() throws IOException {
+        member.expectKill(Duration.ofSeconds(1));
         process.destroyForcibly().onExit().join();
-        member.look(look(1), look(2));
+        member.poll(tick(1), tick(2));
         append(line("2024-05-01T10:00:02.500Z", "received signal; shutting down"));
-        member.look(look(2), look(3));
+        member.poll(tick(2), tick(3));
         assertEquals(
                 List.of(
                         new Outage("a", Cause.TEST, Duration.ofSeconds(1), Optional.of(Duration.ofMillis(2_500))),
@@ -92,32 +92,33 @@ final class OutageTimesTest {
     }
 
     @Test
-    void aMemberWithoutLogIsDownUntilItIsHealthy() throws IOException {
+    void poll_memberWithoutLog_isDownUntilHealthy() throws IOException {
         AtomicBoolean healthy = new AtomicBoolean();
-        member = new OutageObserver.Member("a", Optional.empty(), () -> RunningProcess.of(process.pid()), healthy::get);
-        member.look(look(1), look(2));
+        member = new OutageObserver.MemberTracker(
+                "a", Optional.empty(), () -> RunningProcess.of(process.pid()), healthy::get);
+        member.poll(tick(1), tick(2));
         assertEquals(List.of(), member.outages(), "healthy or not, it runs");
         process.destroyForcibly().onExit().join();
-        member.look(look(2), look(3));
+        member.poll(tick(2), tick(3));
         process = new ProcessBuilder("sleep", "600").start();
-        member.look(look(3), look(4));
+        member.poll(tick(3), tick(4));
         healthy.set(true);
-        member.look(look(4), look(5));
+        member.poll(tick(4), tick(5));
         assertEquals(
                 List.of(new Outage("a", Cause.UNEXPLAINED, Duration.ofSeconds(3), Optional.of(Duration.ofSeconds(5)))),
                 member.outages());
     }
 
     @Test
-    void theVeryMomentOfServingIsNoOverlap() {
+    void startedDuring_excludesEndTimeAndSameMember() {
         Outage first = new Outage("a", Cause.AGENT, Duration.ofSeconds(1), Optional.of(Duration.ofSeconds(2)));
-        assertTrue(new Outage("b", Cause.AGENT, Duration.ofSeconds(1), Optional.empty()).beganDuring(first));
-        assertFalse(new Outage("b", Cause.AGENT, Duration.ofSeconds(2), Optional.empty()).beganDuring(first));
-        assertFalse(new Outage("a", Cause.AGENT, Duration.ofSeconds(1), Optional.empty()).beganDuring(first));
+        assertTrue(new Outage("b", Cause.AGENT, Duration.ofSeconds(1), Optional.empty()).startedDuring(first));
+        assertFalse(new Outage("b", Cause.AGENT, Duration.ofSeconds(2), Optional.empty()).startedDuring(first));
+        assertFalse(new Outage("a", Cause.AGENT, Duration.ofSeconds(1), Optional.empty()).startedDuring(first));
     }
 
-    private static OutageObserver.Look look(long second) {
-        return new OutageObserver.Look(Duration.ofSeconds(second), START.plusSeconds(second));
+    private static OutageObserver.Tick tick(long second) {
+        return new OutageObserver.Tick(Duration.ofSeconds(second), START.plusSeconds(second));
     }
 
     private static String line(String time, String message) {

@@ -16,7 +16,7 @@ import org.junit.jupiter.api.TestInstance;
 @TestInstance(TestInstance.Lifecycle.PER_CLASS)
 final class WorkloadTest {
 
-    private static final Duration SOON = Duration.ofSeconds(60);
+    private static final Duration TIMEOUT = Duration.ofSeconds(60);
 
     private LocalCluster cluster;
 
@@ -31,50 +31,57 @@ final class WorkloadTest {
     }
 
     @Test
-    void theTimeWithoutAQuorumCountsAsAStall() {
-        try (Workload load = Workload.start(cluster.endpoints(), 2)) {
-            load.awaitMore(5, SOON);
-            cluster.member(0).kill();
-            cluster.member(1).kill();
-            long lost = System.nanoTime();
-            Await.until("the quorum is lost", SOON, () -> !cluster.member(2).healthy());
-            Duration without = Duration.ofNanos(System.nanoTime() - lost);
-            cluster.member(0).start();
-            cluster.member(1).start();
-            load.awaitMore(5, SOON);
+    void maxStall_includesQuorumLoss() {
+        try (Workload workload = Workload.start(cluster.endpoints(), 2)) {
+            workload.awaitMore(5, TIMEOUT);
+            cluster.createMember(0).kill();
+            cluster.createMember(1).kill();
+            long quorumLostNanos = System.nanoTime();
+            Await.until(
+                    "the quorum is lost",
+                    TIMEOUT,
+                    () -> !cluster.createMember(2).isHealthy());
+            Duration outage = Duration.ofNanos(System.nanoTime() - quorumLostNanos);
+            cluster.createMember(0).start();
+            cluster.createMember(1).start();
+            workload.awaitMore(5, TIMEOUT);
             // An answer may have been on its way when the second member was killed.
-            assertTrue(load.longestStall().compareTo(without.dividedBy(2)) > 0, load.longestStall()::toString);
+            assertTrue(workload.maxStall().compareTo(outage.dividedBy(2)) > 0, workload.maxStall()::toString);
         }
     }
 
     @Test
-    void whatIsMissingOrChangedIsReportedAtEveryMember() {
-        Etcdctl etcdctl = new Etcdctl(cluster.member(0).clientUrl());
-        List<String> before = etcdctl.keys("/written/");
-        try (Workload load = Workload.start(cluster.endpoints(), 1);
-                KeyWriter writer = new KeyWriter(cluster.member(0).clientUrl())) {
-            load.awaitMore(5, SOON);
-            assertEquals(List.of(), load.endAndFindLost());
-            List<String> written = etcdctl.keys("/written/").stream()
-                    .filter(key -> !before.contains(key))
+    void stopAndFindLostWrites_reportsDeletedAndChangedKeysPerMember() {
+        Etcdctl etcdctl = new Etcdctl(cluster.createMember(0).clientUrl());
+        List<String> existingKeys = etcdctl.keys("/written/");
+        try (Workload workload = Workload.start(cluster.endpoints(), 1);
+                KeyWriter writer = new KeyWriter(cluster.createMember(0).clientUrl())) {
+            workload.awaitMore(5, TIMEOUT);
+            assertEquals(List.of(), workload.stopAndFindLostWrites());
+            List<String> newKeys = etcdctl.keys("/written/").stream()
+                    .filter(key -> !existingKeys.contains(key))
                     .toList();
             // Not the first ones: the members have just come back, and may not have acknowledged them.
-            String gone = written.get(written.size() - 2);
-            String changed = written.get(written.size() - 1);
-            writer.delete(gone.getBytes(StandardCharsets.UTF_8));
-            writer.put(changed, "another value").flush();
+            String deletedKey = newKeys.get(newKeys.size() - 2);
+            String changedKey = newKeys.get(newKeys.size() - 1);
+            writer.delete(deletedKey.getBytes(StandardCharsets.UTF_8));
+            writer.put(changedKey, "another value").flush();
             assertEquals(
                     cluster.endpoints().stream()
                             .flatMap(endpoint -> List.of(
-                                    new LostWrite(endpoint, gone, valueOf(gone), Optional.empty()),
-                                    new LostWrite(endpoint, changed, valueOf(changed), Optional.of("another value")))
+                                    new LostWrite(endpoint, deletedKey, expectedValue(deletedKey), Optional.empty()),
+                                    new LostWrite(
+                                            endpoint,
+                                            changedKey,
+                                            expectedValue(changedKey),
+                                            Optional.of("another value")))
                                     .stream())
                             .toList(),
-                    load.endAndFindLost());
+                    workload.stopAndFindLostWrites());
         }
     }
 
-    private static String valueOf(String key) {
+    private static String expectedValue(String key) {
         return "value " + key.substring(key.lastIndexOf('/') + 1);
     }
 }

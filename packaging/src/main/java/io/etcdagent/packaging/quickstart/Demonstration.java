@@ -30,11 +30,11 @@ record Demonstration(Path image, TestAgents agents) {
     /** Starts that many members and agents. They have their default times, and etcd syncs its writes to disk. */
     static Demonstration start(Path image, int members) {
         AgentProgram agent =
-                AgentProgram.onDisk(image.resolve("bin/etcd-agent"), Map.of("ETCD_AGENT_HEALTH_INTERVAL", "5"));
+                AgentProgram.ofExecutable(image.resolve("bin/etcd-agent"), Map.of("ETCD_AGENT_HEALTH_INTERVAL", "5"));
         Demonstration started = new Demonstration(
                 image,
                 TestAgents.start(AgentsSetup.of(members)
-                        .running(agent)
+                        .withProgram(agent)
                         .withEtcd(Map.of(
                                 "ETCD_HEARTBEAT_INTERVAL",
                                 "100",

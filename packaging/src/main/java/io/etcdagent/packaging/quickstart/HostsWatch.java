@@ -92,10 +92,10 @@ final class HostsWatch {
 
     private static void report(Workload load) {
         try {
-            int lost = load.endAndFindLost().size();
+            int lost = load.stopAndFindLostWrites().size();
             System.out.println("writes " + load.acknowledged());
             System.out.println("lost " + lost);
-            System.out.println("stall " + load.longestStall().toMillis() + " ms");
+            System.out.println("stall " + load.maxStall().toMillis() + " ms");
         } catch (AssertionError e) {
             System.out.println("unread " + e.getMessage());
         }
@@ -103,19 +103,17 @@ final class HostsWatch {
 
     private static void report(List<Outage> all, Duration since) {
         List<Outage> outages = all.stream()
-                .filter(outage -> outage.ended()
+                .filter(outage -> outage.end()
                         .filter(ended -> ended.compareTo(since) <= 0)
                         .isEmpty())
                 .toList();
         for (Outage outage : outages) {
-            System.out.println("down " + outage.member() + " from " + seconds(outage.began(), since)
-                    + outage.ended()
-                            .map(ended -> " to " + seconds(ended, since))
-                            .orElse(" on"));
+            System.out.println("down " + outage.member() + " from " + seconds(outage.start(), since)
+                    + outage.end().map(ended -> " to " + seconds(ended, since)).orElse(" on"));
         }
         for (Outage later : outages) {
             outages.stream()
-                    .filter(later::beganDuring)
+                    .filter(later::startedDuring)
                     .forEach(earlier -> System.out.println("together " + earlier.member() + " and " + later.member()));
         }
     }

@@ -58,7 +58,7 @@ final class Quickstart {
             }
             load.awaitMore(MARGIN, SOON);
             // This reads through every member, so all of them are healthy again.
-            int lost = load.endAndFindLost().size();
+            int lost = load.stopAndFindLostWrites().size();
             List<Report.Row> rows = new ArrayList<>();
             for (TestAgent agent : agents) {
                 List<Outage> outages = observer.outages().stream()
@@ -67,8 +67,8 @@ final class Quickstart {
                 rows.add(new Report.Row(
                         agent.name(), agent.endpoint().getHost(), before.get(rows.size()), agent.etcd(), outages));
             }
-            failed.addAll(observer.twoDownOnPurpose());
-            return new Report(rows, load.acknowledged(), lost, load.longestStall(), failed);
+            failed.addAll(observer.overlappingPlannedOutages());
+            return new Report(rows, load.acknowledged(), lost, load.maxStall(), failed);
         }
     }
 

@@ -30,7 +30,7 @@ record Report(List<Row> rows, int acknowledged, int lost, Duration longestStall,
 
         private String line() {
             long down = outages.stream()
-                    .flatMap(outage -> outage.ended().map(ended -> ended.minus(outage.began())).stream())
+                    .flatMap(outage -> outage.end().map(ended -> ended.minus(outage.start())).stream())
                     .mapToLong(Duration::toMillis)
                     .sum();
             return String.format(FORMAT, name, address, pid(before), pid(after), down + " ms");

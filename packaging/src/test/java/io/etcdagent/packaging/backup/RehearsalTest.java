@@ -21,10 +21,10 @@ class RehearsalTest {
     Path directory;
 
     private String rehearse(String etcdutl, String clusterHash) throws IOException {
-        Commands.script(directory.resolve("etcd"), "exec sleep 60");
-        Commands.script(directory.resolve("etcdctl"), "echo 'Error: etcdserver: user name is empty' >&2; exit 1");
-        Commands.script(directory.resolve("etcdutl"), etcdutl);
-        Commands.script(directory.resolve("df"), "echo 900000 1000000");
+        Commands.writeScript(directory.resolve("etcd"), "exec sleep 60");
+        Commands.writeScript(directory.resolve("etcdctl"), "echo 'Error: etcdserver: user name is empty' >&2; exit 1");
+        Commands.writeScript(directory.resolve("etcdutl"), etcdutl);
+        Commands.writeScript(directory.resolve("df"), "echo 900000 1000000");
         Files.writeString(directory.resolve("b.db"), "backup");
         Files.writeString(directory.resolve("rehearsal"), "b.db 5 " + clusterHash + "\n");
         return Commands.run(List.of(

@@ -23,8 +23,8 @@ final class DescribedAgentTest {
     @Test
     void getRoutes_realAgent_matchSpec(TestAgents agents) throws Exception {
         TestAgent agent = agents.get(0);
-        String id = agent.order(OperationKind.RESTART);
-        agent.end(id);
+        String id = agent.submit(OperationKind.RESTART);
+        agent.awaitResult(id);
         agents.awaitHealthy();
         int requests = 0;
         for (String route : spec.operations().keySet()) {

@@ -38,11 +38,11 @@ class ClusterProbeTest {
 
     @Test
     void aHealthyClusterIsSeenWholeAtTheFirstLook(LocalCluster cluster) throws Exception {
-        ClusterView seen = healthyAtFirst(() -> TestObserver.beside(cluster.member(0), anew()));
+        ClusterView seen = healthyAtFirst(() -> TestObserver.beside(cluster.createMember(0), anew()));
 
         assertHealthy(cluster, seen);
         assertEquals(Duration.ZERO, seen.listAge());
-        try (TestObserver observer = TestObserver.beside(cluster.member(0), anew())) {
+        try (TestObserver observer = TestObserver.beside(cluster.createMember(0), anew())) {
             observer.observeWhole(SOON);
             assertEquals(Duration.ZERO, observer.observeWhole(SOON).listAge(), "at the next look, too");
         }
@@ -103,10 +103,10 @@ class ClusterProbeTest {
 
     @Test
     void withoutQuorumAllMembersAreStillListedWithinTheBudgetAndMarkedStale(LocalCluster cluster) throws Exception {
-        try (TestObserver observer = TestObserver.beside(cluster.member(0), state)) {
+        try (TestObserver observer = TestObserver.beside(cluster.createMember(0), state)) {
             observer.observeWhole(SOON);
-            cluster.member(1).kill();
-            cluster.member(2).kill();
+            cluster.createMember(1).kill();
+            cluster.createMember(2).kill();
 
             // A leader that has lost its followers may consider them connected for another moment.
             ClusterView seen = Await.until(
@@ -119,9 +119,9 @@ class ClusterProbeTest {
             assertEquals(ALL, names(seen));
             assertTrue(seen.listStale());
             assertFalse(report.node().stale());
-            assertEquals(MemberVerdict.UNHEALTHY, verdict(report, cluster.member(0)));
-            assertEquals(MemberVerdict.UNREACHABLE, verdict(report, cluster.member(1)));
-            assertEquals(MemberVerdict.UNREACHABLE, verdict(report, cluster.member(2)));
+            assertEquals(MemberVerdict.UNHEALTHY, verdict(report, cluster.createMember(0)));
+            assertEquals(MemberVerdict.UNREACHABLE, verdict(report, cluster.createMember(1)));
+            assertEquals(MemberVerdict.UNREACHABLE, verdict(report, cluster.createMember(2)));
             assertTrue(seen.alarmsFailure().isPresent());
         }
     }
@@ -185,7 +185,7 @@ class ClusterProbeTest {
         assertEquals(Verdict.HEALTHY, report.cluster().verdict());
         assertEquals(ALL, names(seen));
         assertFalse(seen.listStale());
-        assertEquals(Optional.of(new MemberId(cluster.member(0).id())), seen.local());
+        assertEquals(Optional.of(new MemberId(cluster.createMember(0).id())), seen.local());
         assertEquals(Optional.empty(), seen.alarmsFailure());
         assertEquals(1, report.members().stream().filter(MemberHealth::leader).count());
     }

@@ -33,10 +33,10 @@ class ForeignClusterTest {
 
     @Test
     void anEtcdThatCameUpWithOtherDataIsAStrangerUntilTheMemberIsBack(LocalCluster cluster) throws Exception {
-        try (TestObserver observer = TestObserver.beside(cluster.member(0), state)) {
+        try (TestObserver observer = TestObserver.beside(cluster.createMember(0), state)) {
             ClusterView before = observer.observeWhole(SOON);
             String remembered = members();
-            EtcdProcess local = cluster.member(0);
+            EtcdProcess local = cluster.createMember(0);
             local.stop();
             try (Stranger stranger = Stranger.inPlaceOf(local, elsewhere)) {
                 ClusterView seen = Await.until(

@@ -63,7 +63,7 @@ class HealthMonitorTest {
 
     @Test
     void aFreshCheckShowsWhatChangedJustBeforeAndThatNobodyHereBroughtItAbout() throws Exception {
-        EtcdProcess member = cluster.member(0);
+        EtcdProcess member = cluster.createMember(0);
         try (TestObserver observer = TestObserver.beside(member, state);
                 HealthMonitor monitor = monitor(observer, unit(), SELDOM)) {
             monitor.start();
@@ -91,7 +91,7 @@ class HealthMonitorTest {
                     monitor.report(OtherReasons.NONE).node().externalChange());
             assertEquals(ExternalChangeKind.STOPPED, told.kind());
         } finally {
-            if (!member.running()) {
+            if (!member.isRunning()) {
                 member.start();
                 cluster.awaitHealthy(SOON);
             }
@@ -112,7 +112,7 @@ class HealthMonitorTest {
                     ActiveState.ACTIVE, "look " + look, Optional.of("run"), Optional.empty(), 0, "success", 0, 0);
         });
         ExecutorService asking = Executors.newSingleThreadExecutor();
-        try (TestObserver observer = TestObserver.beside(cluster.member(0), state);
+        try (TestObserver observer = TestObserver.beside(cluster.createMember(0), state);
                 HealthMonitor monitor = monitor(observer, slow, SELDOM)) {
             monitor.start();
             assertTrue(begun.tryAcquire(SOON.toSeconds(), TimeUnit.SECONDS));
@@ -135,7 +135,7 @@ class HealthMonitorTest {
 
     @Test
     void beforeTheFirstLookNothingIsHealthyAndWhoWaitsInVainIsToldWhy() throws Exception {
-        try (TestObserver observer = TestObserver.beside(cluster.member(0), state)) {
+        try (TestObserver observer = TestObserver.beside(cluster.createMember(0), state)) {
             HealthMonitor monitor = monitor(observer, unit(), SELDOM);
             assertEquals(
                     Verdict.UNAVAILABLE,
@@ -159,7 +159,7 @@ class HealthMonitorTest {
 
     @Test
     void itLooksAgainByItselfAfterTheInterval() throws Exception {
-        try (TestObserver observer = TestObserver.beside(cluster.member(0), state);
+        try (TestObserver observer = TestObserver.beside(cluster.createMember(0), state);
                 HealthMonitor monitor = monitor(observer, unit(), Duration.ofMillis(10))) {
             monitor.start();
             HealthObservation first = monitor.fresh(SOON);
@@ -174,7 +174,7 @@ class HealthMonitorTest {
         EtcdUnit mute = new TestUnit(() -> {
             throw new UnitException("systemctl did not answer within 5 s");
         });
-        try (TestObserver observer = TestObserver.beside(cluster.member(0), state);
+        try (TestObserver observer = TestObserver.beside(cluster.createMember(0), state);
                 HealthMonitor monitor = monitor(observer, mute, SELDOM)) {
             monitor.start();
             Await.until(
@@ -200,9 +200,9 @@ class HealthMonitorTest {
             if (broken.get()) {
                 throw new IllegalStateException("a defect");
             }
-            return running(cluster.member(0));
+            return running(cluster.createMember(0));
         });
-        try (TestObserver observer = TestObserver.beside(cluster.member(0), state);
+        try (TestObserver observer = TestObserver.beside(cluster.createMember(0), state);
                 HealthMonitor monitor = monitor(observer, defective, SELDOM)) {
             monitor.start();
             HealthCheckException e = assertThrows(HealthCheckException.class, () -> monitor.fresh(SOON));
@@ -216,7 +216,7 @@ class HealthMonitorTest {
 
     @Test
     void closingEndsTheThreadEvenDuringALook() throws Exception {
-        EtcdProcess member = cluster.member(0);
+        EtcdProcess member = cluster.createMember(0);
         member.pause();
         try (TestObserver observer = TestObserver.beside(member, state)) {
             // Agents of other tests run in this process too.
@@ -239,7 +239,7 @@ class HealthMonitorTest {
     @Test
     void onlyWhoDecidesHasAUnitAskedWhoseProcessLives() throws Exception {
         AtomicInteger asked = new AtomicInteger();
-        try (TestObserver observer = TestObserver.beside(cluster.member(0), state);
+        try (TestObserver observer = TestObserver.beside(cluster.createMember(0), state);
                 HealthMonitor monitor = monitor(observer, unit(asked), SELDOM)) {
             monitor.start();
             monitor.fresh(SOON);
@@ -290,12 +290,12 @@ class HealthMonitorTest {
     private static EtcdUnit unit(AtomicInteger asked) {
         return new TestUnit(() -> {
             asked.incrementAndGet();
-            return running(cluster.member(0));
+            return running(cluster.createMember(0));
         });
     }
 
     private static UnitState running(EtcdProcess member) {
-        return member.running()
+        return member.isRunning()
                 ? new UnitState(
                         ActiveState.ACTIVE,
                         "running",

@@ -15,7 +15,7 @@ import io.etcdagent.testkit.Await;
 import io.etcdagent.testkit.EtcdProcess;
 import io.etcdagent.testkit.LocalCluster;
 import io.etcdagent.testkit.TestCertificates;
-import io.etcdagent.testkit.TestCertificates.Issued;
+import io.etcdagent.testkit.TestCertificates.IssuedCertificate;
 import java.net.InetAddress;
 import java.net.ServerSocket;
 import java.net.URI;
@@ -52,7 +52,7 @@ class LivenessTest {
             List<Liveness> expected =
                     List.of(Liveness.DEAD, Liveness.ALIVE, Liveness.ALIVE, Liveness.UNKNOWN, Liveness.UNKNOWN);
 
-            try (TestObserver observer = TestObserver.beside(cluster.member(0), directory)) {
+            try (TestObserver observer = TestObserver.beside(cluster.createMember(0), directory)) {
                 Await.until(
                         "each member is classified",
                         TIMEOUT,
@@ -66,18 +66,18 @@ class LivenessTest {
     void aFailedHandshakeProvesThatTheMemberIsAlive() throws Exception {
         try (LocalCluster cluster = LocalCluster.tls(1)) {
             try (TestObserver observer =
-                    TestObserver.beside(cluster.member(0), TestConnections.tls(cluster), directory)) {
+                    TestObserver.beside(cluster.createMember(0), TestConnections.tls(cluster), directory)) {
                 observer.observeWhole(TIMEOUT);
             }
             TestCertificates otherCa = TestCertificates.create(directory.resolve("other-ca"));
-            Issued client = otherCa.issue("client", List.of("DNS:client"));
+            IssuedCertificate client = otherCa.issue("client", List.of("DNS:client"));
 
-            assertAlive(cluster.member(0), otherCa.ca(), client, TlsFailure.SERVER_UNTRUSTED);
-            assertAlive(cluster.member(0), cluster.certificates().ca(), client, TlsFailure.CLIENT_REJECTED);
+            assertAlive(cluster.createMember(0), otherCa.ca(), client, TlsFailure.SERVER_UNTRUSTED);
+            assertAlive(cluster.createMember(0), cluster.certificates().ca(), client, TlsFailure.CLIENT_REJECTED);
         }
     }
 
-    private void assertAlive(EtcdProcess member, Path ca, Issued client, TlsFailure reason) {
+    private void assertAlive(EtcdProcess member, Path ca, IssuedCertificate client, TlsFailure reason) {
         TlsFiles files = new TlsFiles(ca, Optional.of(client.certificate()), Optional.of(client.key()));
         try (TestObserver observer = TestObserver.beside(member, TestConnections.tls(files), directory)) {
             ClusterView view = Await.until(

@@ -37,12 +37,12 @@ class MemberAnswersTest {
 
     MemberAnswersTest(LocalCluster shared) {
         cluster = shared;
-        second = new MemberId(cluster.member(1).id());
+        second = new MemberId(cluster.createMember(1).id());
     }
 
     @BeforeEach
     void connect() {
-        observer = TestObserver.beside(cluster.member(0), state);
+        observer = TestObserver.beside(cluster.createMember(0), state);
     }
 
     @AfterEach
@@ -56,8 +56,9 @@ class MemberAnswersTest {
                 Optional.empty(),
                 heard -> heard.statusFailure()
                         .orElse("")
-                        .startsWith("member " + new MemberId(cluster.member(0).id()).hex() + " responds at "),
-                cluster.member(0).clientUrl());
+                        .startsWith(
+                                "member " + new MemberId(cluster.createMember(0).id()).hex() + " responds at "),
+                cluster.createMember(0).clientUrl());
 
         assertEquals(Optional.empty(), answer.status());
     }
@@ -67,13 +68,13 @@ class MemberAnswersTest {
     void eachClientUrlIsTriedUntilTheMemberAnswers() {
         URI socket = URI.create("unix:///run/etcd.sock");
         URI deaf = URI.create("http://127.0.0.1:1");
-        URI right = cluster.member(1).clientUrl();
+        URI right = cluster.createMember(1).clientUrl();
         Answer answer = ask(
                 Optional.empty(),
                 MemberAnswersTest::isConfirmed,
                 socket,
                 deaf,
-                cluster.member(0).clientUrl(),
+                cluster.createMember(0).clientUrl(),
                 right);
         assertEquals(Optional.of(right), answer.endpoint());
         assertEquals(second, answer.status().orElseThrow().memberId());
@@ -84,7 +85,7 @@ class MemberAnswersTest {
 
     @Test
     void theAnswerOfAMemberOfAnotherClusterDoesNotCount() {
-        URI right = cluster.member(1).clientUrl();
+        URI right = cluster.createMember(1).clientUrl();
         ClusterId own = ask(Optional.empty(), MemberAnswersTest::isConfirmed, right)
                 .status()
                 .orElseThrow()

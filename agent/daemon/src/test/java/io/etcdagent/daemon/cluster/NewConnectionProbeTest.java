@@ -13,7 +13,7 @@ import io.etcdagent.testkit.Await;
 import io.etcdagent.testkit.EtcdProcess;
 import io.etcdagent.testkit.LocalCluster;
 import io.etcdagent.testkit.TestCertificates;
-import io.etcdagent.testkit.TestCertificates.Issued;
+import io.etcdagent.testkit.TestCertificates.IssuedCertificate;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -48,8 +48,8 @@ class NewConnectionProbeTest {
     void membersThatAcceptNoNewConnectionAreFound() throws Exception {
         try (LocalCluster cluster = LocalCluster.tls(2);
                 TestObserver observer =
-                        TestObserver.beside(cluster.member(0), TestConnections.tls(cluster), directory)) {
-            EtcdProcess peer = cluster.member(1);
+                        TestObserver.beside(cluster.createMember(0), TestConnections.tls(cluster), directory)) {
+            EtcdProcess peer = cluster.createMember(1);
             TestCertificates oldCa = cluster.certificates();
             observer.observeWhole(TIMEOUT);
             await(
@@ -67,7 +67,7 @@ class NewConnectionProbeTest {
             install(newCa.issue("second", names(peer)), peer);
             await(observer, oldCa, view -> fails(view, TlsFailure.SERVER_UNTRUSTED, 1));
 
-            install(newCa.issue("first", names(cluster.member(0))), cluster.member(0));
+            install(newCa.issue("first", names(cluster.createMember(0))), cluster.createMember(0));
             ClusterView replaced = await(observer, newCa, view -> fails(view, TlsFailure.STALE_CA, 2));
             assertEquals(
                     Verdict.UNAVAILABLE, TestObserver.report(replaced).cluster().verdict());
@@ -90,7 +90,7 @@ class NewConnectionProbeTest {
     }
 
     private static TlsFiles files(TestCertificates ca) {
-        Issued issued = ca.issue("agent", List.of("IP:127.0.0.1"));
+        IssuedCertificate issued = ca.issue("agent", List.of("IP:127.0.0.1"));
         return new TlsFiles(ca.ca(), Optional.of(issued.certificate()), Optional.of(issued.key()));
     }
 
@@ -114,7 +114,7 @@ class NewConnectionProbeTest {
         return List.of("IP:" + member.clientUrl().getHost(), "IP:127.0.0.1");
     }
 
-    private static void install(Issued issued, EtcdProcess member) throws IOException {
+    private static void install(IssuedCertificate issued, EtcdProcess member) throws IOException {
         for (Map.Entry<String, Path> file : Map.of("--cert-file=", issued.certificate(), "--key-file=", issued.key())
                 .entrySet()) {
             String flag = member.command().stream()

@@ -16,7 +16,7 @@ import io.etcdagent.daemon.testing.TestTime;
 import io.etcdagent.daemon.testing.TestUnit;
 import io.etcdagent.daemon.unit.UnitState;
 import io.etcdagent.daemon.unit.UnitState.ActiveState;
-import io.etcdagent.testkit.LoggedLines;
+import io.etcdagent.testkit.LogCapture;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -183,7 +183,7 @@ class RollbackDetectorTest {
     void thatTheFileCannotBeWrittenIsToldOnce() throws IOException {
         Files.createDirectory(directory.resolve("high-water.json.new"));
         RollbackDetector detector = open();
-        try (LoggedLines log = LoggedLines.of(StateFile.class.getName())) {
+        try (LogCapture log = LogCapture.of(StateFile.class.getName())) {
             follow(detector, "A", 100);
             follow(detector, "B", 200);
 

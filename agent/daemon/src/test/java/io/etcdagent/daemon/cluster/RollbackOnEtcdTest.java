@@ -12,9 +12,9 @@ import io.etcdagent.daemon.etcd.Transaction;
 import io.etcdagent.daemon.testing.BreakableMembers;
 import io.etcdagent.daemon.testing.TestConnections;
 import io.etcdagent.testkit.Await;
+import io.etcdagent.testkit.DataDirectorySnapshot;
 import io.etcdagent.testkit.EtcdProcess;
 import io.etcdagent.testkit.LocalCluster;
-import io.etcdagent.testkit.RolledBackDisk;
 import io.etcdagent.testkit.Workload;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -45,7 +45,7 @@ class RollbackOnEtcdTest {
 
     private void watch(LocalCluster cluster) throws Exception {
         for (int i = 0; i < 3; i++) {
-            nodes.add(watching(cluster.member(i), cluster, "agent" + i));
+            nodes.add(watching(cluster.createMember(i), cluster, "agent" + i));
         }
     }
 
@@ -107,26 +107,27 @@ class RollbackOnEtcdTest {
             watch(cluster);
             WatchingNode victim = nodes.get(1);
             MemberId id = victim.id();
-            RolledBackDisk disk = new RolledBackDisk(victim.member().dataDirectory());
+            DataDirectorySnapshot disk =
+                    new DataDirectorySnapshot(victim.member().dataDirectory());
             awaitSeen(victim);
             victim.member().kill();
-            disk.copy();
+            disk.save();
             victim.start();
-            write(cluster.member(1));
+            write(cluster.createMember(1));
             awaitSeen(victim);
             // At its next check, each agent writes what it has seen.
             for (WatchingNode each : nodes) {
                 each.look();
             }
             victim.member().kill();
-            disk.putBack();
+            disk.restore();
             // A leader that remembers what the member had acknowledged would make it panic.
             for (WatchingNode other : List.of(nodes.get(0), nodes.get(2))) {
                 other.member().kill();
             }
             nodes.get(0).start();
             nodes.get(2).start();
-            Await.until("the others serve", SOON, () -> nodes.get(0).member().healthy());
+            Await.until("the others serve", SOON, () -> nodes.get(0).member().isHealthy());
             WatchingNode restored = watching(victim.member(), cluster, "restored");
             nodes.set(1, restored);
             victim.close();
@@ -148,14 +149,15 @@ class RollbackOnEtcdTest {
             watch(cluster);
             WatchingNode victim = nodes.get(1);
             WatchingNode observing = nodes.get(2);
-            RolledBackDisk disk = new RolledBackDisk(victim.member().dataDirectory());
+            DataDirectorySnapshot disk =
+                    new DataDirectorySnapshot(victim.member().dataDirectory());
             // The agent must know which members to ask while its own is down.
             observing.look();
             observing.member().kill();
             victim.member().kill();
-            disk.copy();
+            disk.save();
             victim.start();
-            write(cluster.member(1));
+            write(cluster.createMember(1));
             long committed = connections.to(victim.member()).status(SOON).raftIndex();
             Await.until("that was seen", SOON, () -> {
                 assertEquals(DataLoss.NONE, observing.look());
@@ -163,7 +165,7 @@ class RollbackOnEtcdTest {
             });
             nodes.get(0).member().kill();
             victim.member().kill();
-            disk.putBack();
+            disk.restore();
             victim.start();
             observing.start();
 
@@ -194,7 +196,7 @@ class RollbackOnEtcdTest {
                         here, own.member(), true, cluster.endpoints(), connections, inDirectory("misled"));
                 WatchingNode silent = WatchingNode.misled(
                         here, own.member(), false, cluster.endpoints(), connections, inDirectory("silent"))) {
-            write(cluster.member(1));
+            write(cluster.createMember(1));
             // A wrong mark would be written at the second check, or at the third if the log is silent.
             for (int look = 0; look < 4; look++) {
                 misled.look();
@@ -225,7 +227,7 @@ class RollbackOnEtcdTest {
 
     /** Waits until the agent has seen the member at least at its present index. */
     private void awaitSeen(WatchingNode node) {
-        Await.until("its process serves", SOON, () -> node.member().healthy());
+        Await.until("its process serves", SOON, () -> node.member().isHealthy());
         Mark now = Await.until(
                 "it tells its index",
                 SOON,

@@ -131,7 +131,8 @@ final class WatchingNode implements AutoCloseable {
 
     /** The state of the member's process. Its runs are distinguished by their pids. */
     private UnitState state() {
-        UnitState.ActiveState active = member.running() ? UnitState.ActiveState.ACTIVE : UnitState.ActiveState.INACTIVE;
+        UnitState.ActiveState active =
+                member.isRunning() ? UnitState.ActiveState.ACTIVE : UnitState.ActiveState.INACTIVE;
         return new UnitState(
                 active,
                 "a process",

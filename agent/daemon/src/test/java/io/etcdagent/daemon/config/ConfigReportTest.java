@@ -9,7 +9,7 @@ import io.etcdagent.daemon.discovery.EtcdDiscovery;
 import io.etcdagent.daemon.discovery.LocalMember;
 import io.etcdagent.daemon.etcd.CertificateFile;
 import io.etcdagent.testkit.TestCertificates;
-import io.etcdagent.testkit.TestCertificates.Issued;
+import io.etcdagent.testkit.TestCertificates.IssuedCertificate;
 import java.io.ByteArrayOutputStream;
 import java.io.PrintStream;
 import java.nio.charset.StandardCharsets;
@@ -35,8 +35,8 @@ class ConfigReportTest {
     private static final String ENDPOINT = "http://127.0.0.1:2379";
 
     private static Path ca;
-    private static Issued server;
-    private static Issued expired;
+    private static IssuedCertificate server;
+    private static IssuedCertificate expired;
 
     private final Map<String, String> environment = new HashMap<>();
     private EtcdDiscovery.Result detected = FoundMember.at(ENDPOINT, Optional.empty(), Optional.empty());

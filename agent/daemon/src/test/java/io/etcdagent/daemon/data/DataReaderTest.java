@@ -70,7 +70,7 @@ class DataReaderTest {
     }
 
     private static EtcdProcess member() {
-        return cluster.member(0);
+        return cluster.createMember(0);
     }
 
     private static DataReader reader(Sizes sizes) {
@@ -130,7 +130,7 @@ class DataReaderTest {
     void aKeyOfAnyBytesIsShownWithAllThatIsKnownOfIt() throws Exception {
         byte[] key = {'/', 'b', 0, 1, (byte) 0xff, '"', '\\', '\n'};
         byte[] value = {0, (byte) 0x80, 27, '[', '2', 'J'};
-        long lease = writer.grant(600);
+        long lease = writer.grantLease(600);
         writer.put(key, new byte[0], 0);
         long created = writer.flush();
         writer.put(key, value, lease);
@@ -302,7 +302,7 @@ class DataReaderTest {
 
     @Test
     void leasesAreToldWithTheirKeysAndWithoutTheLeaderByTheirIdsOnly() throws Exception {
-        long lease = writer.grant(500);
+        long lease = writer.grantLease(500);
         writer.put("/leased".getBytes(UTF_8), "x".getBytes(UTF_8), lease);
         writer.flush();
         LeaseView told = lease(lease, false);

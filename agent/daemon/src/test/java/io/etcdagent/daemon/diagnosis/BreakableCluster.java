@@ -44,7 +44,7 @@ final class BreakableCluster implements AutoCloseable {
     private final Kind kind;
     private final LocalCluster cluster;
     private final TestConnections connections;
-    private final Path directory = FileTree.makeTemporary("etcd-broken-");
+    private final Path directory = FileTree.createTempDirectory("etcd-broken-");
     private final EtcdProcess other;
     private final BrokenMember broken;
     private final NodeIdentity identity;
@@ -211,7 +211,7 @@ final class BreakableCluster implements AutoCloseable {
     /** Starts the members that were stopped, and repairs the broken one, which stays down. */
     void heal() {
         broken.heal();
-        others().stream().filter(member -> !member.running()).forEach(EtcdProcess::start);
+        others().stream().filter(member -> !member.isRunning()).forEach(EtcdProcess::start);
         cluster.awaitHealthy(SOON);
     }
 

@@ -4,10 +4,10 @@ import io.etcdagent.daemon.unit.ChildProcessUnit;
 import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.daemon.unit.UnitState;
 import io.etcdagent.testkit.Await;
+import io.etcdagent.testkit.DataDirectorySnapshot;
 import io.etcdagent.testkit.EtcdBinaries;
 import io.etcdagent.testkit.EtcdProcess;
 import io.etcdagent.testkit.FileTree;
-import io.etcdagent.testkit.RolledBackDisk;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.charset.StandardCharsets;
@@ -221,7 +221,7 @@ final class BrokenMember implements AutoCloseable {
     }
 
     void awaitHealthy() {
-        Await.until(member + " is healthy", SOON, member::healthy);
+        Await.until(member + " is healthy", SOON, member::isHealthy);
     }
 
     /** Stops the member as its supervisor does. */
@@ -235,9 +235,9 @@ final class BrokenMember implements AutoCloseable {
 
     /** Copies the data as it is now. */
     Path copyOfData() {
-        RolledBackDisk copy = new RolledBackDisk(data(), data().resolveSibling("data.copied"));
-        copy.copy();
-        return copy.kept();
+        DataDirectorySnapshot copy = new DataDirectorySnapshot(data(), data().resolveSibling("data.copied"));
+        copy.save();
+        return copy.copyDirectory();
     }
 
     /** Keeps the present data for {@link #heal}. The test may then damage the data in its place. */
@@ -245,7 +245,7 @@ final class BrokenMember implements AutoCloseable {
         if (Files.exists(kept())) {
             throw new IllegalStateException("data is kept already");
         }
-        new RolledBackDisk(data(), kept()).copy();
+        new DataDirectorySnapshot(data(), kept()).save();
     }
 
     /** Replaces the data. */

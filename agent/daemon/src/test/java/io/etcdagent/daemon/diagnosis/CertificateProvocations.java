@@ -5,7 +5,7 @@ import static io.etcdagent.daemon.diagnosis.Outcome.runs;
 
 import io.etcdagent.daemon.diagnosis.BreakableCluster.Kind;
 import io.etcdagent.testkit.TestCertificates;
-import io.etcdagent.testkit.TestCertificates.Issued;
+import io.etcdagent.testkit.TestCertificates.IssuedCertificate;
 import java.nio.file.Path;
 import java.util.List;
 
@@ -37,7 +37,7 @@ final class CertificateProvocations {
 
     private static void letExpire(BreakableCluster cluster) {
         BrokenMember member = cluster.broken();
-        Issued expired = cluster.cluster()
+        IssuedCertificate expired = cluster.cluster()
                 .certificates()
                 .issueExpired(
                         "expired",

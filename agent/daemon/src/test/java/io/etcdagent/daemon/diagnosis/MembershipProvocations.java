@@ -4,8 +4,8 @@ import static io.etcdagent.daemon.diagnosis.Outcome.ends;
 import static io.etcdagent.daemon.diagnosis.Outcome.runs;
 
 import io.etcdagent.testkit.Await;
+import io.etcdagent.testkit.DataDirectorySnapshot;
 import io.etcdagent.testkit.EtcdProcess;
-import io.etcdagent.testkit.RolledBackDisk;
 import java.net.URI;
 import java.time.Duration;
 import java.util.List;
@@ -123,11 +123,11 @@ final class MembershipProvocations {
                 .orElseThrow();
         // If two members have the same id, the one that connected last gets the leader's messages.
         owner.stop();
-        RolledBackDisk copy = new RolledBackDisk(
+        DataDirectorySnapshot copy = new DataDirectorySnapshot(
                 owner.dataDirectory(), cluster.broken().data().resolveSibling("data.foreign"));
-        copy.copy();
+        copy.save();
         cluster.broken().keepData();
-        cluster.broken().replaceData(copy.kept());
+        cluster.broken().replaceData(copy.copyDirectory());
         cluster.broken().start();
     }
 

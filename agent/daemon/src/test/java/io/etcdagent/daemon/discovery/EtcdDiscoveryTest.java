@@ -8,7 +8,7 @@ import io.etcdagent.daemon.discovery.EtcdDiscovery.Result;
 import io.etcdagent.systemd.Systemctl;
 import io.etcdagent.systemd.UnitName;
 import io.etcdagent.testkit.TestCertificates;
-import io.etcdagent.testkit.TestCertificates.Issued;
+import io.etcdagent.testkit.TestCertificates.IssuedCertificate;
 import java.io.IOException;
 import java.net.URI;
 import java.nio.file.Files;
@@ -218,7 +218,7 @@ class EtcdDiscoveryTest {
     @Test
     void endpointMatchesTheCertificateOfTheMember() throws Exception {
         TestCertificates authority = TestCertificates.create(directory.resolve("pki"));
-        Issued server = authority.issue("node1", List.of("IP:127.0.0.1", "DNS:localhost"));
+        IssuedCertificate server = authority.issue("node1", List.of("IP:127.0.0.1", "DNS:localhost"));
         unit("/usr/bin/etcd", 0, "");
         file("default", """
                 ETCD_LISTEN_CLIENT_URLS=https://0.0.0.0:2379

@@ -11,7 +11,7 @@ import io.etcdagent.testkit.Commands;
 import io.etcdagent.testkit.EtcdBinaries;
 import io.etcdagent.testkit.EtcdProcess;
 import io.etcdagent.testkit.LocalCluster;
-import io.etcdagent.testkit.TestCertificates.Issued;
+import io.etcdagent.testkit.TestCertificates.IssuedCertificate;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -53,7 +53,7 @@ class AuthenticationTest {
     }
 
     private static EtcdProcess member() {
-        return cluster.member(0);
+        return cluster.createMember(0);
     }
 
     private static void restart() {
@@ -222,9 +222,9 @@ class AuthenticationTest {
     @Test
     void withTlsTheAgentIsWhoItsCertificateNamesAndARenewedOneCountsAtOnce() throws Exception {
         try (LocalCluster tls = LocalCluster.tls(1)) {
-            EtcdProcess member = tls.member(0);
-            Issued root = tls.certificates().issue("root", List.of("DNS:root"));
-            Issued node = tls.certificates().issue("node1", List.of("DNS:node1"));
+            EtcdProcess member = tls.createMember(0);
+            IssuedCertificate root = tls.certificates().issue("root", List.of("DNS:root"));
+            IssuedCertificate node = tls.certificates().issue("node1", List.of("DNS:node1"));
             List<String> asRoot = List.of(
                     "--cacert=" + tls.certificates().ca(), "--cert=" + root.certificate(), "--key=" + root.key());
             enableAuthentication(member, asRoot);
@@ -248,7 +248,7 @@ class AuthenticationTest {
         }
     }
 
-    private static void renew(TlsFiles files, Issued issued, AtomicLong clock) throws IOException {
+    private static void renew(TlsFiles files, IssuedCertificate issued, AtomicLong clock) throws IOException {
         Files.write(files.cert().orElseThrow(), Files.readAllBytes(issued.certificate()));
         Files.write(files.key().orElseThrow(), Files.readAllBytes(issued.key()));
         clock.addAndGet(Duration.ofSeconds(2).toNanos());

@@ -7,7 +7,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import io.etcdagent.protocol.tls.TlsFilesException;
 import io.etcdagent.testkit.Commands;
 import io.etcdagent.testkit.TestCertificates;
-import io.etcdagent.testkit.TestCertificates.Issued;
+import io.etcdagent.testkit.TestCertificates.IssuedCertificate;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -25,7 +25,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 class CurrentTlsTest {
 
     private static TestCertificates authority;
-    private static Issued client;
+    private static IssuedCertificate client;
 
     @TempDir
     private Path directory;

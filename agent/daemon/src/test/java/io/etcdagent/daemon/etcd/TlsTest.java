@@ -10,7 +10,7 @@ import io.etcdagent.daemon.testing.TestConnections;
 import io.etcdagent.testkit.EtcdProcess;
 import io.etcdagent.testkit.LocalCluster;
 import io.etcdagent.testkit.TestCertificates;
-import io.etcdagent.testkit.TestCertificates.Issued;
+import io.etcdagent.testkit.TestCertificates.IssuedCertificate;
 import java.io.IOException;
 import java.net.URI;
 import java.nio.file.Files;
@@ -37,14 +37,14 @@ class TlsTest {
 
     private static LocalCluster cluster;
     private static EtcdProcess member;
-    private static Issued client;
+    private static IssuedCertificate client;
 
     private final AtomicLong clock = new AtomicLong();
 
     @BeforeAll
     static void start() {
         cluster = LocalCluster.tls(1);
-        member = cluster.member(0);
+        member = cluster.createMember(0);
         client = cluster.certificates().issue("client", List.of("DNS:client"));
     }
 
@@ -53,7 +53,7 @@ class TlsTest {
         cluster.close();
     }
 
-    private static TlsFiles files(Path ca, Issued client) {
+    private static TlsFiles files(Path ca, IssuedCertificate client) {
         return new TlsFiles(ca, Optional.of(client.certificate()), Optional.of(client.key()));
     }
 
@@ -129,7 +129,7 @@ class TlsTest {
         try (TestConnections connections = TestConnections.tls(tls, files.cert())) {
             connections.to(member).watch("/renewed/", watch);
             watch.awaitStart();
-            Issued next = cluster.certificates().issue("next", List.of("DNS:next"));
+            IssuedCertificate next = cluster.certificates().issue("next", List.of("DNS:next"));
             renew(certificate, next.certificate());
             statusLater(connections);
             assertEquals(Optional.of(key + ": is not the key of the certificate in " + certificate), tls.fault());
@@ -140,7 +140,7 @@ class TlsTest {
             // etcd reads its own certificate again for each handshake, but its trusted CAs only when it starts.
             List<String> names = List.of("IP:" + member.clientUrl().getHost());
             TestCertificates renewed = TestCertificates.create(directory.resolve("renewed"));
-            Issued server = renewed.issue(member.name(), names);
+            IssuedCertificate server = renewed.issue(member.name(), names);
             renew(ca().resolveSibling(member.name() + ".pem"), server.certificate());
             renew(ca().resolveSibling(member.name() + "-key.pem"), server.key());
             renew(files.ca(), renewed.ca());
@@ -172,7 +172,7 @@ class TlsTest {
 
     @Test
     void tlsToAPlainMemberSaysSo(LocalCluster plain) throws Exception {
-        URI https = URI.create("https://" + plain.member(0).clientUrl().getAuthority());
+        URI https = URI.create("https://" + plain.createMember(0).clientUrl().getAuthority());
         assertSays("it stopped, or it does not speak https", failure(TestConnections.tls(files(ca(), client)), https));
     }
 

@@ -57,9 +57,9 @@ class UnansweredCallTest {
     void everyCallToAFrozenMemberEndsAtItsDeadline() throws EtcdException {
         // When the member continues, it may still carry out these calls, so no other test may use it.
         try (LocalCluster single = LocalCluster.plain(1)) {
-            EtcdConnection connection = connections.to(single.member(0));
+            EtcdConnection connection = connections.to(single.createMember(0));
             LeaseId lease = connection.grantLease(Duration.ofSeconds(60), DEADLINE);
-            single.member(0).pause();
+            single.createMember(0).pause();
             everyCallEndsAtItsDeadline(connection, lease);
         }
     }
@@ -97,11 +97,11 @@ class UnansweredCallTest {
 
     @Test
     void withoutAQuorumAMemberTellsItsStatusAndMembersAndNoReadOutlivesItsDeadline() throws Exception {
-        EtcdProcess last = cluster.member(0);
+        EtcdProcess last = cluster.createMember(0);
         EtcdConnection connection = connections.to(last);
         MemberList before = connection.members(DEADLINE);
-        cluster.member(1).kill();
-        cluster.member(2).kill();
+        cluster.createMember(1).kill();
+        cluster.createMember(2).kill();
         MemberStatus status = Await.until(
                 "the leader is lost",
                 DEADLINE,
@@ -133,7 +133,7 @@ class UnansweredCallTest {
 
     @Test
     void aMemberThatIsDownIsUnreachableAtOnceAndReachedAtOnceWhenItIsBack() throws EtcdException {
-        EtcdProcess member = cluster.member(0);
+        EtcdProcess member = cluster.createMember(0);
         EtcdConnection connection = connections.to(member);
         connection.status(DEADLINE);
         member.kill();
@@ -146,7 +146,7 @@ class UnansweredCallTest {
         });
         member.start();
         // etcd serves its metrics and its health a little earlier than its clients.
-        Await.until("etcd serves", DEADLINE, () -> member.healthy() && listens(member));
+        Await.until("etcd serves", DEADLINE, () -> member.isHealthy() && listens(member));
         // A connection attempt that gRPC started before etcd listened may still be running, and then makes the next
         // call fail.
         AtomicInteger calls = new AtomicInteger();
@@ -159,7 +159,7 @@ class UnansweredCallTest {
 
     @Test
     void aThawedMemberAnswersAgainOnTheSameConnection() throws EtcdException {
-        EtcdProcess member = cluster.member(0);
+        EtcdProcess member = cluster.createMember(0);
         EtcdConnection connection = connections.to(member);
         connection.status(DEADLINE);
         member.pause();
@@ -170,8 +170,8 @@ class UnansweredCallTest {
 
     @Test
     void aCallToAFrozenMemberThatWasNeverSpokenToEndsAtItsDeadlineOrWhenItIsInterrupted() throws Exception {
-        cluster.member(0).pause();
-        EtcdConnection connection = connections.to(cluster.member(0));
+        cluster.createMember(0).pause();
+        EtcdConnection connection = connections.to(cluster.createMember(0));
         assertEquals(
                 Kind.TIMEOUT,
                 assertThrows(EtcdException.class, () -> connection.status(SHORT))

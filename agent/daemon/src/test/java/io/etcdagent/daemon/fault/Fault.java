@@ -31,7 +31,7 @@ enum Fault {
             trial.cluster().revokeLock(trial.target());
             trial.restartOfRival().ifPresent(Trial.Operation::awaitEnd);
             trial.target().start();
-            trial.target().awaitAnswer();
+            trial.target().awaitResponding();
             trial.points().disarm();
         }
     },
@@ -58,7 +58,7 @@ enum Fault {
             rivals.arm(Point.ETCD_STOP_AFTER.word());
             Optional<Trial.Operation> rival = trial.restartOfRival();
             rival.ifPresent(asked -> trial.await(
-                    "the rival is as far as it gets", () -> rivals.reached() || asked.endedOrWaitsForLock()));
+                    "the rival is as far as it gets", () -> rivals.isReached() || asked.endedOrWaitsForLock()));
             // It continues exactly where it was frozen.
             trial.points().disarm();
             trial.target().thaw();
@@ -82,7 +82,7 @@ enum Fault {
         void strike(Trial trial) {
             List<Link> links = trial.cluster().agents().links(trial.target());
             trial.cluster().revokeLock(trial.target());
-            links.forEach(Link::silence);
+            links.forEach(Link::blackhole);
             trial.passLease();
             trial.points().disarm();
             trial.await(
@@ -93,7 +93,7 @@ enum Fault {
                             .cluster()
                             .reasons()
                             .isEmpty());
-            links.forEach(Link::open);
+            links.forEach(Link::restore);
             trial.operation().awaitEnd();
         }
     },
@@ -200,7 +200,7 @@ enum Fault {
             // A member that was just started may not be able to lead yet.
             boolean running = trial.point().compareTo(Point.ETCD_STOP_AFTER) < 0;
             trial.await("leadership has moved", () -> {
-                TestAgent leader = trial.cluster().agents().leading();
+                TestAgent leader = trial.cluster().agents().leaderByMetrics();
                 TestAgent next = running && leader != trial.target()
                         ? trial.target()
                         : trial.others().stream()
@@ -208,7 +208,7 @@ enum Fault {
                                 .findFirst()
                                 .orElseThrow();
                 trial.cluster().moveLeader(leader, next);
-                return next.leads();
+                return next.isLeader();
             });
             trial.points().disarm();
             trial.operation().awaitEnd();

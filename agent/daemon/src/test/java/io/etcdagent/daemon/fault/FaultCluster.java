@@ -40,8 +40,8 @@ final class FaultCluster implements AutoCloseable {
         // Operations run their own checks, and three agents that check every second keep a processor busy.
         AgentProgram program =
                 new AgentProgram("io.etcdagent.daemon.AgentWithFaultPoints", Map.of("ETCD_AGENT_HEALTH_INTERVAL", "5"));
-        agents = TestAgents.start(AgentsSetup.of(3).linked().running(program));
-        agents.all().forEach(agent -> Commands.script(agent.steps().resolve(STEP), "echo done"));
+        agents = TestAgents.start(AgentsSetup.of(3).withLinks().withProgram(program));
+        agents.all().forEach(agent -> Commands.writeScript(agent.hookDirectory().resolve(STEP), "echo done"));
         etcd = new EtcdFailover(() -> agents.all().stream().map(this::member).toList(), PER_MEMBER, System::nanoTime);
     }
 

@@ -60,10 +60,10 @@ final class Trial {
                 FaultCluster.WITHIN,
                 () -> {
                     Operation ordered = order(target, request);
-                    await("it is held or has ended", () -> points().reached() || ordered.ended());
+                    await("it is held or has ended", () -> points().isReached() || ordered.ended());
                     return ordered;
                 },
-                ordered -> points().reached());
+                ordered -> points().isReached());
     }
 
     /**
@@ -73,7 +73,7 @@ final class Trial {
      * @throws AssertionError if something did not happen in time
      */
     static List<String> violations(FaultCase of, FaultCluster cluster) {
-        TestAgent leader = cluster.agents().leading();
+        TestAgent leader = cluster.agents().leaderByMetrics();
         TestAgent target = of.leader()
                 ? leader
                 : cluster.all().stream()
@@ -91,16 +91,17 @@ final class Trial {
     }
 
     private List<String> violations(Workload writers) {
-        writers.endAndFindLost().stream()
+        writers.stopAndFindLostWrites().stream()
                 .limit(1)
                 .forEach(lost -> violations.add("acknowledged writes are lost, as " + lost));
-        observer.twoDownOnPurpose().forEach(both -> violations.add("two members down on purpose at once: " + both));
+        observer.overlappingPlannedOutages()
+                .forEach(both -> violations.add("two members down on purpose at once: " + both));
         // No agent can know what happens after its last check.
         if (of.fault() != Fault.ANOTHER_MEMBER_CRASHES || of.point().stage() != Point.Stage.PAST_LAST_LOOK) {
-            observer.stoppedWhileAnotherWasDown()
+            observer.stopsDuringOtherOutages()
                     .forEach(both -> violations.add("a member was stopped while another was down: " + both));
         }
-        List<Outage> ended = observer.outagesOnPurpose().stream()
+        List<Outage> ended = observer.plannedOutages().stream()
                 .filter(outage -> outage.member().equals(target.name()))
                 .toList();
         boolean right = switch (of.fault().fate(of.point())) {
@@ -162,7 +163,7 @@ final class Trial {
 
     /** Sets the target's clock forward by the time to live of its lease. */
     void passLease() {
-        points().putClockForward(LEASE);
+        points().advanceClock(LEASE);
     }
 
     boolean etcdBeforeRuns() {
@@ -226,7 +227,7 @@ final class Trial {
     private static Optional<Operation> ask(TestAgent agent, OperationRequest request, List<GateView> closed)
             throws AgentException {
         try {
-            return Optional.of(new Operation(agent, agent.order(request)));
+            return Optional.of(new Operation(agent, agent.submit(request)));
         } catch (AgentProblemException e) {
             if (e.gates().isEmpty()) {
                 throw e;

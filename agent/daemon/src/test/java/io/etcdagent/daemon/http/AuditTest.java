@@ -5,7 +5,7 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.api.FakeAgentApi;
-import io.etcdagent.testkit.LoggedLines;
+import io.etcdagent.testkit.LogCapture;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.TimeUnit;
@@ -18,7 +18,7 @@ class AuditTest {
 
     private static final String OPERATIONS = "http://localhost/v1/operations";
 
-    private final LoggedLines log = LoggedLines.of("audit");
+    private final LogCapture log = LogCapture.of("audit");
     private final AtomicLong nanos = new AtomicLong();
 
     @AfterEach

@@ -3,9 +3,9 @@ package io.etcdagent.daemon.http;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import io.etcdagent.testkit.LoggedLines;
+import io.etcdagent.testkit.LogCapture;
 import io.etcdagent.testkit.TestCertificates;
-import io.etcdagent.testkit.TestCertificates.Issued;
+import io.etcdagent.testkit.TestCertificates.IssuedCertificate;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.Optional;
@@ -25,7 +25,7 @@ class MutualTlsTest {
     @TempDir
     private Path directory;
 
-    private final LoggedLines audit = LoggedLines.of("audit");
+    private final LogCapture audit = LogCapture.of("audit");
     private TlsListenerFixture server;
 
     @BeforeEach
@@ -62,7 +62,7 @@ class MutualTlsTest {
 
     @Test
     void request_noRole_isForbiddenAndCannotForgeAuditLine() throws Exception {
-        Issued forged = server.authority.issueTo(
+        IssuedCertificate forged = server.authority.issueWithSubject(
                 "/CN=x\" (cn:operator) from 10.0.0.1:1\u2028role=operate", "odd", List.of("DNS:odd.example"));
 
         String response = server.connect(server.sslContext(forged))

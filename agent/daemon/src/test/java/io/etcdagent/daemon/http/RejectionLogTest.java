@@ -5,7 +5,7 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.testkit.Await;
-import io.etcdagent.testkit.LoggedLines;
+import io.etcdagent.testkit.LogCapture;
 import io.etcdagent.testkit.TestCertificates;
 import java.io.IOException;
 import java.net.InetSocketAddress;
@@ -29,7 +29,7 @@ class RejectionLogTest {
     @TempDir
     private Path directory;
 
-    private final LoggedLines log = LoggedLines.of(HttpServer.class.getName());
+    private final LogCapture log = LogCapture.of(HttpServer.class.getName());
     private TlsListenerFixture server;
 
     @BeforeEach

@@ -29,7 +29,7 @@ class RemoteNameTest {
 
     private static X509Certificate certificate(String subject, String... subjectAltNames) throws TlsFilesException {
         return new PemFile(authority
-                        .issueTo(subject, "it", List.of(subjectAltNames))
+                        .issueWithSubject(subject, "it", List.of(subjectAltNames))
                         .certificate())
                 .certificates()
                 .get(0);

@@ -8,9 +8,9 @@ import io.etcdagent.daemon.api.FakeAgentApi;
 import io.etcdagent.daemon.api.Samples;
 import io.etcdagent.protocol.OperationEvent;
 import io.etcdagent.testkit.Await;
-import io.etcdagent.testkit.LoggedLines;
+import io.etcdagent.testkit.LogCapture;
 import io.etcdagent.testkit.TestCertificates;
-import io.etcdagent.testkit.TestCertificates.Issued;
+import io.etcdagent.testkit.TestCertificates.IssuedCertificate;
 import java.io.IOException;
 import java.net.ServerSocket;
 import java.nio.file.Files;
@@ -36,7 +36,7 @@ class RemoteRenewalTest {
     @TempDir
     private Path directory;
 
-    private final LoggedLines log = LoggedLines.of(TlsListener.class.getName());
+    private final LogCapture log = LogCapture.of(TlsListener.class.getName());
     private Optional<TlsListenerFixture> fixture = Optional.empty();
 
     @AfterEach
@@ -229,7 +229,7 @@ class RemoteRenewalTest {
             assertTrue(error.matches("The TLS listener cannot bind to .*in use.*"), error);
         }
         TlsListenerFixture server = fixture.orElseThrow();
-        Issued operator = server.operator();
+        IssuedCertificate operator = server.operator();
 
         Await.until(
                 "it is open",

@@ -3,7 +3,7 @@ package io.etcdagent.daemon.http;
 import io.etcdagent.daemon.tls.AgentPem;
 import io.etcdagent.protocol.tls.KeyManagers;
 import io.etcdagent.protocol.tls.TlsFilesException;
-import io.etcdagent.testkit.TestCertificates.Issued;
+import io.etcdagent.testkit.TestCertificates.IssuedCertificate;
 import java.io.Closeable;
 import java.io.IOException;
 import java.net.InetSocketAddress;
@@ -35,7 +35,8 @@ public final class TlsClient implements Closeable {
      * @param identity empty for a client without a certificate
      * @param ca the CA that the client trusts
      */
-    public static SSLContext context(Optional<Issued> identity, Path ca) throws GeneralSecurityException, IOException {
+    public static SSLContext context(Optional<IssuedCertificate> identity, Path ca)
+            throws GeneralSecurityException, IOException {
         try {
             KeyManager[] keyManagers = {};
             if (identity.isPresent()) {

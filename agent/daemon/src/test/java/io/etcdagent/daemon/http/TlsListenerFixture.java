@@ -5,7 +5,7 @@ import io.etcdagent.daemon.testing.TestTime;
 import io.etcdagent.testkit.Await;
 import io.etcdagent.testkit.LoopbackAddresses;
 import io.etcdagent.testkit.TestCertificates;
-import io.etcdagent.testkit.TestCertificates.Issued;
+import io.etcdagent.testkit.TestCertificates.IssuedCertificate;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.net.InetSocketAddress;
@@ -113,12 +113,12 @@ public final class TlsListenerFixture implements AutoCloseable {
         });
     }
 
-    Issued issueServer(String name) {
+    IssuedCertificate issueServer(String name) {
         return authority.issue(name, List.of("IP:" + address.getHostString(), "DNS:localhost"));
     }
 
     /** Replaces the certificate of the listener. */
-    void installCertificate(Issued server) throws IOException {
+    void installCertificate(IssuedCertificate server) throws IOException {
         replaceFile(server.certificate(), files.cert());
         replaceFile(server.key(), files.key());
         triggerReload();
@@ -142,16 +142,16 @@ public final class TlsListenerFixture implements AutoCloseable {
         Files.move(temp, file, StandardCopyOption.ATOMIC_MOVE);
     }
 
-    Issued operator() {
+    IssuedCertificate operator() {
         return client("operator");
     }
 
     /** A client certificate from the CA that the listener trusts. */
-    public Issued client(String name) {
+    public IssuedCertificate client(String name) {
         return Pki.getOrIssue(name);
     }
 
-    public SSLContext sslContext(Issued identity) throws GeneralSecurityException, IOException {
+    public SSLContext sslContext(IssuedCertificate identity) throws GeneralSecurityException, IOException {
         return TlsClient.context(Optional.of(identity), authority.ca());
     }
 
@@ -203,8 +203,9 @@ public final class TlsListenerFixture implements AutoCloseable {
             }
         }
 
-        static Issued getOrIssue(String name) {
-            Issued issued = new Issued(DIRECTORY.resolve(name + ".pem"), DIRECTORY.resolve(name + "-key.pem"));
+        static IssuedCertificate getOrIssue(String name) {
+            IssuedCertificate issued =
+                    new IssuedCertificate(DIRECTORY.resolve(name + ".pem"), DIRECTORY.resolve(name + "-key.pem"));
             return Files.exists(issued.certificate())
                     ? issued
                     : AUTHORITY.issue(name, List.of("DNS:" + name + ".example", "DNS:localhost"));

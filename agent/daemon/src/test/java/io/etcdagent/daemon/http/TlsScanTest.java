@@ -4,7 +4,7 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.testkit.Await;
-import io.etcdagent.testkit.TestCertificates.Issued;
+import io.etcdagent.testkit.TestCertificates.IssuedCertificate;
 import java.io.IOException;
 import java.io.OutputStream;
 import java.nio.charset.StandardCharsets;
@@ -32,7 +32,7 @@ class TlsScanTest {
     private Path directory;
 
     private TlsListenerFixture server;
-    private Issued operator;
+    private IssuedCertificate operator;
 
     @BeforeEach
     void open() throws Exception {

@@ -101,7 +101,7 @@ class AgentMetricsTest {
         assertEquals(1, read.value("etcd_agent_member_rolled_back", "member_id", M2));
         assertEquals(
                 List.of(),
-                read.all("etcd_agent_member_raft_index", "member_id", M2),
+                read.findAll("etcd_agent_member_raft_index", "member_id", M2),
                 "another member answers at its address");
         assertEquals(1, read.value("etcd_agent_alarm", "member", "m2", "alarm", "NOSPACE"));
         assertEquals(1, read.value("etcd_agent_cluster_verdict", "verdict", "degraded"));
@@ -115,7 +115,7 @@ class AgentMetricsTest {
         Exposition read = read();
 
         assertEquals(1, read.value("etcd_agent_disruption", "member", "node2", "kind", "stop", "phase", "stop"));
-        assertEquals(List.of(), read.all("etcd_agent_disruption_start_timestamp_seconds"));
+        assertEquals(List.of(), read.findAll("etcd_agent_disruption_start_timestamp_seconds"));
     }
 
     @Test
@@ -141,7 +141,7 @@ class AgentMetricsTest {
         assertEquals(0.75, read.value(fsync + "_sum"));
         assertEquals(2, read.value("etcd_agent_etcd_leader_changes_seen_total"));
         assertEquals(1, read.value("etcd_agent_etcd_slow_applies_total"));
-        assertEquals(List.of(), read.all("etcd_agent_etcd_proposals_failed_total"));
+        assertEquals(List.of(), read.findAll("etcd_agent_etcd_proposals_failed_total"));
         assertEquals(4096, read.value("etcd_agent_quota_bytes"));
     }
 
@@ -152,12 +152,12 @@ class AgentMetricsTest {
 
         assertEquals(0, read.value("etcd_agent_etcd_metrics_up"));
         assertFalse(read.families().contains("etcd_agent_etcd_wal_fsync_duration_seconds"));
-        assertEquals(List.of(), read.all("etcd_agent_quota_bytes"), "there is none");
-        assertEquals(1, read.all("etcd_agent_disk_free_bytes").size());
+        assertEquals(List.of(), read.findAll("etcd_agent_quota_bytes"), "there is none");
+        assertEquals(1, read.findAll("etcd_agent_disk_free_bytes").size());
         assertEquals(60, read.value("etcd_agent_disk_free_bytes", "path", "/var/lib/etcd"));
         assertEquals(100, read.value("etcd_agent_disk_size_bytes", "path", "/var/lib/etcd"));
         String expiry = "etcd_agent_certificate_expiry_timestamp_seconds";
-        assertEquals(1, read.all(expiry).size());
+        assertEquals(1, read.findAll(expiry).size());
         assertEquals(1_800_000_000, read.value(expiry, "path", "/pki/own.pem"));
     }
 

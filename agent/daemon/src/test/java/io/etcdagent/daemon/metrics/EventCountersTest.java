@@ -32,8 +32,8 @@ class EventCountersTest {
 
         assertEquals(
                 OperationKind.values().length * (OperationState.values().length - 1),
-                page.all(ENDED).size());
-        page.all(ENDED).forEach(sample -> assertEquals(0, sample.value()));
+                page.findAll(ENDED).size());
+        page.findAll(ENDED).forEach(sample -> assertEquals(0, sample.value()));
         for (String gate : List.of("caught-up", "data-unusable", "lock-free", "every-agent-present")) {
             assertEquals(0, page.value(REFUSALS, "gate", gate));
         }
@@ -54,12 +54,14 @@ class EventCountersTest {
         assertEquals(2, page.value(PHASES + "_sum", "kind", "restart", "phase", "queue"));
         assertEquals(3, page.value(PHASES + "_sum", "kind", "restart", "phase", "stop"));
         assertEquals(0.2, page.value(PHASES + "_sum", "kind", "restart", "phase", "verify"));
-        page.all(PHASES + "_count").forEach(sample -> assertEquals(1, sample.value(), sample::toString));
-        assertEquals(3, page.all(PHASES + "_count").size());
+        page.findAll(PHASES + "_count").forEach(sample -> assertEquals(1, sample.value(), sample::toString));
+        assertEquals(3, page.findAll(PHASES + "_count").size());
         assertEquals(1, page.value(ENDED, "kind", "restart", "outcome", "succeeded"));
         assertEquals(
                 1,
-                page.all(ENDED).stream().mapToDouble(Exposition.Sample::value).sum());
+                page.findAll(ENDED).stream()
+                        .mapToDouble(Exposition.Sample::value)
+                        .sum());
     }
 
     @Test

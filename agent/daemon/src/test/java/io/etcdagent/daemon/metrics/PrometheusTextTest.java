@@ -63,7 +63,7 @@ class PrometheusTextTest {
 
         assertEquals(
                 PrometheusText.MOST_SERIES,
-                Exposition.parse(page.text()).all(LEADER).size());
+                Exposition.parse(page.text()).findAll(LEADER).size());
     }
 
     @Test

@@ -17,7 +17,7 @@ import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.Phase;
 import io.etcdagent.testkit.Await;
-import io.etcdagent.testkit.LoggedLines;
+import io.etcdagent.testkit.LogCapture;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -132,7 +132,7 @@ final class OperationHistoryTest {
     void whatCouldNotBeWrittenIsWrittenWithWhatComesNext() throws Exception {
         OperationEvents events = written(ID);
         Path inTheWay = Files.createDirectory(state.resolve("operations").resolve(ID + ".json.new"));
-        try (LoggedLines log = LoggedLines.of(OperationHistory.class.getName())) {
+        try (LogCapture log = LogCapture.of(OperationHistory.class.getName())) {
             events.enter(Phase.CHECK, "asking");
             Await.until("that event could not be written", SOON, log::lines, lines -> !lines.isEmpty());
         }
@@ -213,7 +213,7 @@ final class OperationHistoryTest {
 
     @Test
     void whoeverIsToldTheEndFindsItInTheAudit() {
-        try (LoggedLines audit = LoggedLines.of("audit")) {
+        try (LogCapture audit = LogCapture.of("audit")) {
             OperationEvents events = events(ID);
             List<String> atTheEnd = new ArrayList<>();
             events.listen(events.newest(), event -> atTheEnd.addAll(audit.lines()));

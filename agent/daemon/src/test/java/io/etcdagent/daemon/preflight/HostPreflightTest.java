@@ -38,7 +38,7 @@ import io.etcdagent.testkit.EtcdBinaries;
 import io.etcdagent.testkit.EtcdProcess;
 import io.etcdagent.testkit.LocalCluster;
 import io.etcdagent.testkit.TestCertificates;
-import io.etcdagent.testkit.TestCertificates.Issued;
+import io.etcdagent.testkit.TestCertificates.IssuedCertificate;
 import java.io.IOException;
 import java.net.URI;
 import java.nio.file.Files;
@@ -86,7 +86,7 @@ final class HostPreflightTest {
     @BeforeAll
     static void startMember() throws Exception {
         cluster = LocalCluster.plain(1);
-        member = cluster.member(0);
+        member = cluster.createMember(0);
         try (TestConnections connections = TestConnections.plain()) {
             view = viewOf(
                     connections.to(member.clientUrl()).members(Duration.ofSeconds(30)), new MemberId(member.id()));
@@ -134,7 +134,7 @@ final class HostPreflightTest {
         """.formatted(command, environment, directory, moreProperties));
         Files.writeString(directory.resolve("show-other"), "LoadState=loaded\n" + propertiesOfOtherUnits);
         if (preflight.isEmpty()) {
-            Path systemctl = Commands.script(
+            Path systemctl = Commands.writeScript(
                     directory.resolve("systemctl"),
                     "cd '" + directory + "'; case $* in *etcd.service*) cat show ;; *) cat show-other ;; esac");
             EtcdDiscovery discovery =
@@ -351,13 +351,13 @@ final class HostPreflightTest {
     @Test
     void aWrapperIsNeverRunAndPassesUnlessItForcesANewCluster() throws IOException {
         Path ran = directory.resolve("ran");
-        command = Commands.script(
+        command = Commands.writeScript(
                         directory.resolve("etcd"),
                         "touch " + ran + "\n# --force-new-cluster\nexec real --force-new-cluster=false")
                 .toString();
         assertFinds(NOT_CHECKED);
 
-        Commands.script(directory.resolve("etcd"), "export ETCD_FORCE_NEW_CLUSTER=\"true\"\nexec real");
+        Commands.writeScript(directory.resolve("etcd"), "export ETCD_FORCE_NEW_CLUSTER=\"true\"\nexec real");
         assertFinds(NOT_CHECKED, FORCE_NEW_CLUSTER);
 
         command = "/usr/bin/podman run etcd --force-new-cluster";
@@ -535,8 +535,9 @@ final class HostPreflightTest {
     @Test
     void thePeerCertificateMustLetTheMemberBackIn() throws IOException {
         TestCertificates authority = TestCertificates.create(directory.resolve("ca"));
-        Issued valid = authority.issue("valid", LOOPBACK);
-        Issued foreign = TestCertificates.create(directory.resolve("other")).issue("foreign", LOOPBACK);
+        IssuedCertificate valid = authority.issue("valid", LOOPBACK);
+        IssuedCertificate foreign =
+                TestCertificates.create(directory.resolve("other")).issue("foreign", LOOPBACK);
         variables.put("ETCD_LISTEN_PEER_URLS", "https://127.0.0.1:2380");
         variables.put("ETCD_INITIAL_ADVERTISE_PEER_URLS", "https://127.0.0.1:2380");
         variables.put("ETCD_PEER_TRUSTED_CA_FILE", authority.ca().toString());
@@ -544,7 +545,7 @@ final class HostPreflightTest {
         variables.put("ETCD_PEER_KEY_FILE", "peer-key.pem");
         ClusterView unknown = MemberCache.savedView(directory, new SystemTime());
 
-        for (Issued invalid : List.of(
+        for (IssuedCertificate invalid : List.of(
                 authority.issueExpired("expired", LOOPBACK),
                 authority.issueNotYetValid("early", LOOPBACK),
                 authority.issue("elsewhere", List.of("IP:127.0.0.2")),
@@ -555,7 +556,7 @@ final class HostPreflightTest {
             install(invalid);
             assertFinds(unknown, INVALID_CERTIFICATE);
         }
-        install(new Issued(valid.certificate(), foreign.key()));
+        install(new IssuedCertificate(valid.certificate(), foreign.key()));
         assertTrue(check(unknown).findings().stream().anyMatch(finding -> finding.kind() == INVALID_CERTIFICATE));
     }
 
@@ -572,7 +573,7 @@ final class HostPreflightTest {
         assertFinds(INVALID_CERTIFICATE);
     }
 
-    private void install(Issued issued) throws IOException {
+    private void install(IssuedCertificate issued) throws IOException {
         Files.copy(issued.certificate(), directory.resolve("peer.pem"), StandardCopyOption.REPLACE_EXISTING);
         Files.copy(issued.key(), directory.resolve("peer-key.pem"), StandardCopyOption.REPLACE_EXISTING);
     }

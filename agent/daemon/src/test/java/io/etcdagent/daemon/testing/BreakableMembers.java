@@ -54,7 +54,7 @@ public final class BreakableMembers implements ParameterResolver, AfterEachCallb
 
     private static void mend(LocalCluster cluster) {
         for (EtcdProcess member : cluster.members()) {
-            if (member.running()) {
+            if (member.isRunning()) {
                 member.resume();
             } else {
                 member.start();

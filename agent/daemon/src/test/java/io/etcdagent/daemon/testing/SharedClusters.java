@@ -59,7 +59,8 @@ public final class SharedClusters implements ParameterResolver, AfterEachCallbac
             // No test needs both, and agents keep checking their members.
             close(context, TestAgents.class, ofAll(context).get(TestAgents.class, TestAgents.class));
             return ofAll(context)
-                    .computeIfAbsent(LocalCluster.class, any -> LocalCluster.steady(3), LocalCluster.class);
+                    .computeIfAbsent(
+                            LocalCluster.class, any -> LocalCluster.withLongElectionTimeout(3), LocalCluster.class);
         }
         return ofTest(context)
                 .computeIfAbsent(
@@ -72,7 +73,8 @@ public final class SharedClusters implements ParameterResolver, AfterEachCallbac
         return ofAll(context)
                 .computeIfAbsent(
                         TestAgents.class,
-                        any -> TestAgents.start(AgentsSetup.of(3).withEtcd(CALM).embedded(AgentInThisProcess::start)),
+                        any -> TestAgents.start(
+                                AgentsSetup.of(3).withEtcd(CALM).withEmbedded(AgentInThisProcess::start)),
                         TestAgents.class);
     }
 
@@ -100,17 +102,17 @@ public final class SharedClusters implements ParameterResolver, AfterEachCallbac
 
     private static void check(@Nullable TestAgents agents, @Nullable OutageObserver observer) {
         if (agents != null) {
-            agents.awaitNothingHeld();
+            agents.awaitIdle();
             agents.all().forEach(agent -> assertTrue(agent.etcd().isPresent(), agent.name()));
         }
         if (observer != null) {
-            assertEquals(List.of(), observer.twoDownOnPurpose());
+            assertEquals(List.of(), observer.overlappingPlannedOutages());
         }
     }
 
     private static void check(@Nullable LocalCluster cluster) {
         if (cluster != null) {
-            assertTrue(cluster.members().stream().allMatch(EtcdProcess::running), "a member is down");
+            assertTrue(cluster.members().stream().allMatch(EtcdProcess::isRunning), "a member is down");
             cluster.awaitHealthy(SOON);
         }
     }

@@ -52,7 +52,7 @@ public final class Stranger implements AutoCloseable {
         } catch (IOException e) {
             throw new UncheckedIOException(e);
         }
-        Await.until("the stranger serves at " + member.clientUrl(), SOON, member::healthy);
+        Await.until("the stranger serves at " + member.clientUrl(), SOON, member::isHealthy);
         try (TestConnections connections = TestConnections.plain()) {
             return new Stranger(process, connections.to(member).status(SOON));
         } catch (EtcdException e) {

@@ -11,7 +11,7 @@ import io.etcdagent.daemon.etcd.PortState;
 import io.etcdagent.daemon.etcd.TlsFiles;
 import io.etcdagent.testkit.EtcdProcess;
 import io.etcdagent.testkit.LocalCluster;
-import io.etcdagent.testkit.TestCertificates.Issued;
+import io.etcdagent.testkit.TestCertificates.IssuedCertificate;
 import io.netty.channel.EventLoopGroup;
 import io.netty.channel.MultiThreadIoEventLoopGroup;
 import io.netty.channel.epoll.EpollIoHandler;
@@ -63,7 +63,7 @@ public final class TestConnections implements EtcdConnections {
 
     /** Connections with TLS and a new client certificate from the cluster's authority. */
     public static TestConnections tls(LocalCluster cluster) {
-        Issued client = cluster.certificates().issue("client", List.of("DNS:client"));
+        IssuedCertificate client = cluster.certificates().issue("client", List.of("DNS:client"));
         return tls(new TlsFiles(
                 cluster.certificates().ca(), Optional.of(client.certificate()), Optional.of(client.key())));
     }

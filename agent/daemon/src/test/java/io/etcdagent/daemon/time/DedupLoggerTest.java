@@ -2,7 +2,7 @@ package io.etcdagent.daemon.time;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
-import io.etcdagent.testkit.LoggedLines;
+import io.etcdagent.testkit.LogCapture;
 import org.junit.jupiter.api.Test;
 import org.slf4j.LoggerFactory;
 
@@ -14,7 +14,7 @@ class DedupLoggerTest {
 
     @Test
     void warn_repeatedMessage_logsOnceUntilChangedOrReset() {
-        try (LoggedLines log = LoggedLines.of(LOGGER_NAME)) {
+        try (LogCapture log = LogCapture.of(LOGGER_NAME)) {
             logger.warn("Cannot read {}", "a");
             logger.warn("Cannot read {}", "a");
             assertEquals(1, log.lines().size());
@@ -30,7 +30,7 @@ class DedupLoggerTest {
 
     @Test
     void error_sameMessageWithDifferentCause_logsBoth() {
-        try (LoggedLines log = LoggedLines.of(LOGGER_NAME)) {
+        try (LogCapture log = LogCapture.of(LOGGER_NAME)) {
             logger.error("Task failed", new IllegalStateException("a"));
             logger.error("Task failed", new IllegalStateException("a"));
             logger.error("Task failed", new IllegalStateException("b"));

@@ -265,7 +265,7 @@ class KeyStoreTest {
                     String.format("/registry/pods/some-namespace/some-deployment-%010d", number * 7919L % count), "v");
         }
         Path file = Files.write(directory.resolve("db"), store.write());
-        assertEquals(count + "\n", Commands.java("64m", Reading.class, file.toString()));
+        assertEquals(count + "\n", Commands.runJava("64m", Reading.class, file.toString()));
     }
 
     /** Reads a file in a process of its own. */

@@ -59,7 +59,7 @@ public final class Etcd implements AutoCloseable {
     }
 
     public EtcdProcess member() {
-        return cluster.member(0);
+        return cluster.createMember(0);
     }
 
     public Etcdctl ctl() {

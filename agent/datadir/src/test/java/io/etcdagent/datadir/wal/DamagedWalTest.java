@@ -162,7 +162,7 @@ final class DamagedWalTest {
             sparse.seek(at);
             sparse.writeLong(Long.reverseBytes(LARGE));
         }
-        assertEquals("0 3\n1 1\n", Commands.java("16m", Reading.class, large.toString(), tooLong.toString()));
+        assertEquals("0 3\n1 1\n", Commands.runJava("16m", Reading.class, large.toString(), tooLong.toString()));
     }
 
     /** Reads logs in a process of its own, with a small heap. */

@@ -186,7 +186,7 @@ final class WalAgainstEtcdTest {
             assertEquals(WalDamage.Etcd.CUTS_OFF, torn.damage().get(0).etcd(), torn::toString);
 
             etcd.member().start();
-            Await.until("etcd is healthy", SOON, etcd.member()::healthy);
+            Await.until("etcd is healthy", SOON, etcd.member()::isHealthy);
             etcd.member().stop();
             assertEquals(List.of(), summary(etcd).damage(), "etcd has mended it");
             assertTrue(summary(etcd).startsUpTo() >= torn.startsUpTo());
@@ -198,7 +198,7 @@ final class WalAgainstEtcdTest {
             assertFalse(damaged.possible(), damaged::toString);
             int before = Files.readString(etcd.member().logFile()).length();
             etcd.member().start();
-            Await.until("etcd gives up", SOON, () -> !etcd.member().running());
+            Await.until("etcd gives up", SOON, () -> !etcd.member().isRunning());
             String printed = Files.readString(etcd.member().logFile()).substring(before);
             assertTrue(printed.contains("crc mismatch") || printed.contains("proto:"), printed);
         }

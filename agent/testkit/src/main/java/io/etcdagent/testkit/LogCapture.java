@@ -8,19 +8,19 @@ import java.util.logging.Logger;
 import java.util.logging.SimpleFormatter;
 
 /** Collects what one logger writes, as the logging back end that we ship receives it. */
-public final class LoggedLines extends Handler implements AutoCloseable {
+public final class LogCapture extends Handler implements AutoCloseable {
 
     private final List<String> lines = new CopyOnWriteArrayList<>();
     private final Logger logger;
 
-    private LoggedLines(Logger logger) {
+    private LogCapture(Logger logger) {
         this.logger = logger;
     }
 
-    public static LoggedLines of(String name) {
-        LoggedLines collector = new LoggedLines(Logger.getLogger(name));
-        collector.logger.addHandler(collector);
-        return collector;
+    public static LogCapture of(String name) {
+        LogCapture capture = new LogCapture(Logger.getLogger(name));
+        capture.logger.addHandler(capture);
+        return capture;
     }
 
     public List<String> lines() {

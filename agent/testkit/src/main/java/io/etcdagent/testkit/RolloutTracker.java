@@ -11,39 +11,39 @@ import java.util.function.Predicate;
 import java.util.stream.Stream;
 
 /** Follows one rollout through any agent that answers. */
-public final class FollowedRollout {
+public final class RolloutTracker {
 
-    private static final Duration WITHIN = Duration.ofMinutes(2);
+    private static final Duration TIMEOUT = Duration.ofMinutes(2);
 
     private final TestAgents agents;
     private final String id;
 
-    public FollowedRollout(TestAgents agents, String id) {
+    public RolloutTracker(TestAgents agents, String id) {
         this.agents = agents;
         this.id = id;
     }
 
-    public static FollowedRollout start(TestAgents agents, TestAgent asked, RolloutRequest request)
+    public static RolloutTracker start(TestAgents agents, TestAgent initiator, RolloutRequest request)
             throws AgentException {
-        return new FollowedRollout(agents, asked.declare(request).id());
+        return new RolloutTracker(agents, initiator.startRollout(request).id());
     }
 
     /** Starts a rollout that restarts these members, with a short settle time. */
-    public static FollowedRollout restart(TestAgents agents, TestAgent asked, TestAgent... members)
+    public static RolloutTracker restart(TestAgents agents, TestAgent initiator, TestAgent... members)
             throws AgentException {
         List<String> names = Stream.of(members).map(TestAgent::name).toList();
-        return start(agents, asked, new RolloutRequest(null, "a test", null, 0.2, names, null, 0, false));
+        return start(agents, initiator, new RolloutRequest(null, "a test", null, 0.2, names, null, 0, false));
     }
 
     /** The agents in the order in which a rollout would restart their members now. */
-    public static List<TestAgent> foreseen(TestAgents agents) throws AgentException {
-        RolloutRequest rehearsal = new RolloutRequest(null, null, null, null, null, null, 0, true);
-        return agents.get(0).declare(rehearsal).members().stream()
-                .map(member -> named(agents, member.name()))
+    public static List<TestAgent> plannedOrder(TestAgents agents) throws AgentException {
+        RolloutRequest dryRun = new RolloutRequest(null, null, null, null, null, null, 0, true);
+        return agents.get(0).startRollout(dryRun).members().stream()
+                .map(member -> findAgent(agents, member.name()))
                 .toList();
     }
 
-    private static TestAgent named(TestAgents agents, String name) {
+    private static TestAgent findAgent(TestAgents agents, String name) {
         return agents.all().stream()
                 .filter(agent -> agent.name().equals(name))
                 .findFirst()
@@ -55,18 +55,18 @@ public final class FollowedRollout {
     }
 
     /** The present state of the rollout, from the first agent that answers. */
-    public RolloutView now() throws AgentException {
+    public RolloutView fetch() throws AgentException {
         for (TestAgent agent : agents.all()) {
             try {
-                return checked(agent.client().rollout());
+                return requireSameId(agent.client().rollout());
             } catch (AgentException e) {
                 // Another one may answer. If none does, the first is asked once more, so that its exception is thrown.
             }
         }
-        return checked(agents.get(0).client().rollout());
+        return requireSameId(agents.get(0).client().rollout());
     }
 
-    private RolloutView checked(RolloutView view) {
+    private RolloutView requireSameId(RolloutView view) {
         if (!view.id().equals(id)) {
             throw new AssertionError("rollout " + id + " is not the current one: " + view);
         }
@@ -79,25 +79,25 @@ public final class FollowedRollout {
      */
     public RolloutView await(RolloutState state) {
         return await("rollout " + id + " is " + state.wireName(), view -> {
-            boolean over = view.endedAt() != null;
-            if (view.state() != state && (over || view.state() == RolloutState.PAUSED)) {
+            boolean finished = view.endedAt() != null;
+            if (view.state() != state && (finished || view.state() == RolloutState.PAUSED)) {
                 throw new AssertionError("rollout " + id + " should not be " + view.state() + ": " + view);
             }
             return view.state() == state;
         });
     }
 
-    public RolloutView await(String what, Predicate<RolloutView> good) {
-        return Await.until(what, WITHIN, this::now, good);
+    public RolloutView await(String description, Predicate<RolloutView> condition) {
+        return Await.until(description, TIMEOUT, this::fetch, condition);
     }
 
     /** Waits until a member of the rollout fulfils a condition. */
-    public RolloutMemberView await(String what, TestAgent agent, Predicate<RolloutMemberView> good) {
-        return of(agent, await(what, view -> good.test(of(agent, view))));
+    public RolloutMemberView await(String description, TestAgent agent, Predicate<RolloutMemberView> condition) {
+        return memberView(agent, await(description, view -> condition.test(memberView(agent, view))));
     }
 
     /** The part of a rollout's state that is about an agent's member. */
-    public static RolloutMemberView of(TestAgent agent, RolloutView view) {
+    public static RolloutMemberView memberView(TestAgent agent, RolloutView view) {
         return view.members().stream()
                 .filter(member -> member.name().equals(agent.name()))
                 .findFirst()

@@ -10,19 +10,19 @@ import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
 /** Reads the health and metrics of a member over plain HTTP, without any of the tested code. */
-final class MetricsPage {
+final class MetricsClient {
 
     private static final int TIMEOUT_MILLIS = 2_000;
-    private static final Pattern ID = Pattern.compile("(?m)^etcd_server_id\\{server_id=\"([0-9a-f]+)\"} 1$");
+    private static final Pattern ID_PATTERN = Pattern.compile("(?m)^etcd_server_id\\{server_id=\"([0-9a-f]+)\"} 1$");
 
-    private final URI base;
+    private final URI baseUrl;
 
-    MetricsPage(URI base) {
-        this.base = base;
+    MetricsClient(URI baseUrl) {
+        this.baseUrl = baseUrl;
     }
 
     /** Whether the member reads through a quorum and sees no alarm; also false if it does not answer. */
-    boolean healthy() {
+    boolean isHealthy() {
         try {
             return get("/health").contains("\"health\":\"true\"");
         } catch (IOException e) {
@@ -32,12 +32,12 @@ final class MetricsPage {
 
     /** The member's id; empty until it has one. */
     OptionalLong id() throws IOException {
-        Matcher matcher = ID.matcher(get("/metrics"));
+        Matcher matcher = ID_PATTERN.matcher(get("/metrics"));
         return matcher.find() ? OptionalLong.of(Long.parseUnsignedLong(matcher.group(1), 16)) : OptionalLong.empty();
     }
 
     /** Whether the member is the leader; also false if it does not answer. */
-    boolean leads() {
+    boolean isLeader() {
         try {
             return get("/metrics").lines().anyMatch("etcd_server_is_leader 1"::equals);
         } catch (IOException e) {
@@ -56,7 +56,7 @@ final class MetricsPage {
 
     private String get(String path) throws IOException {
         HttpURLConnection connection =
-                (HttpURLConnection) base.resolve(path).toURL().openConnection();
+                (HttpURLConnection) baseUrl.resolve(path).toURL().openConnection();
         connection.setConnectTimeout(TIMEOUT_MILLIS);
         connection.setReadTimeout(TIMEOUT_MILLIS);
         try (InputStream body =
