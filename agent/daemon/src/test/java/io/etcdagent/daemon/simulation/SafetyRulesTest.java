@@ -2,6 +2,7 @@ package io.etcdagent.daemon.simulation;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import java.io.ByteArrayOutputStream;
 import java.io.File;
@@ -14,11 +15,13 @@ import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.TimeUnit;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 import javax.tools.ToolProvider;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.condition.EnabledIfSystemProperty;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -27,11 +30,9 @@ import org.junit.jupiter.api.io.TempDir;
  * notice that. What it does not notice, it does not prove either. Rules whose loss another rule makes up for are not
  * included. They have their own tests.
  *
- * <p>This takes minutes, so the test runs only on request, as {@code packaging/test.sh --all} does: with {@code
- * -Dsimulation.rules=all}, or with a part of the names of the wanted rules. If the code of a rule has changed, the test
- * names it, and runs nothing.
+ * <p>Every test run checks that the mutations still apply and compile. Simulating them takes minutes, and requires
+ * {@code -Dsimulation.rules=all} (as in {@code packaging/test.sh --all}) or a substring of the rule names.
  */
-@EnabledIfSystemProperty(named = "simulation.rules", matches = ".+")
 class SafetyRulesTest {
 
     /** Relative to the directory of the module, where its tests run. */
@@ -210,18 +211,20 @@ class SafetyRulesTest {
                     new Change("operation/SafeStop", ".anyMatch(Deadline::passed)", ".anyMatch(deadline -> false)")));
 
     @Test
+    void mutations_currentSource_eachMatchesExactlyOnceAndCompiles(@TempDir Path directory) throws IOException {
+        for (Rule rule : RULES) {
+            compile(rule, directory.resolve(String.valueOf(RULES.indexOf(rule))));
+        }
+    }
+
+    @Test
+    @EnabledIfSystemProperty(named = "simulation.rules", matches = ".+")
+    @Timeout(value = 30, unit = TimeUnit.MINUTES)
     void theSimulationFindsEachRuleThatIsTakenOut(@TempDir Path directory) {
         String name = System.getProperty("simulation.rules", "all");
         List<Rule> wanted = RULES.stream()
                 .filter(rule -> name.equals("all") || rule.name().contains(name))
                 .toList();
-        assertEquals(
-                List.of(),
-                wanted.stream()
-                        .flatMap(rule -> rule.changes().stream())
-                        .filter(change -> !change.isPossible())
-                        .toList(),
-                "code that is not there any more, or more than once");
 
         Map<String, String> findings =
                 wanted.parallelStream().collect(Collectors.toMap(Rule::name, rule -> findingWithout(rule, directory)));
@@ -257,6 +260,7 @@ class SafetyRulesTest {
         Path classes = Files.createDirectories(directory.resolve("classes"));
         Map<String, String> changed = new LinkedHashMap<>();
         for (Change change : rule.changes()) {
+            assertTrue(change.isPossible(), () -> "The quoted code must occur exactly once: " + change);
             changed.put(change.type(), change.in(changed.getOrDefault(change.type(), change.shipped())));
         }
         List<String> arguments = new ArrayList<>(List.of(
