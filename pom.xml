@@ -8,7 +8,7 @@
   <version>0.1.0-SNAPSHOT</version>
   <packaging>pom</packaging>
   <name>etcd-agent</name>
-  <description>Keeps etcd members healthy on plain machines and restarts them one at a time.</description>
+  <description>Keeps etcd members healthy on systemd hosts and restarts them one at a time.</description>
   <licenses>
     <license>
       <name>Apache-2.0</name>
@@ -29,16 +29,16 @@
   <properties>
     <maven.compiler.release>17</maven.compiler.release>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
-    <!-- The same bytes from the same commit: every archive entry carries this time. -->
+    <!-- Reproducible builds: every archive entry gets this timestamp. -->
     <project.build.outputTimestamp>2026-11-01T00:00:00Z</project.build.outputTimestamp>
 
-    <!-- One coherent set: jetcd 0.8.7 alone brings Netty 4.1 and 4.2 side by side (192 classes
-         twice); this gRPC is built against Netty 4.2, so that all of it is one Netty. -->
+    <!-- jetcd 0.8.7 pulls in both Netty 4.1 and 4.2 (192 duplicate classes). This gRPC version is built against
+         Netty 4.2, so all dependencies converge on one Netty. -->
     <netty.version>4.2.18.Final</netty.version>
     <grpc.version>1.85.1</grpc.version>
     <guava.version>33.6.0-jre</guava.version>
     <jetcd.version>0.8.7</jetcd.version>
-    <!-- That of this gRPC, whose generated classes need it. -->
+    <!-- Must match the version that gRPC was built with. -->
     <protobuf.version>3.25.9</protobuf.version>
     <httpcore.version>5.3.6</httpcore.version>
     <avaje-jsonb.version>3.11</avaje-jsonb.version>
@@ -50,8 +50,13 @@
     <jazzer.version>0.30.0</jazzer.version>
     <snakeyaml-engine.version>3.2</snakeyaml-engine.version>
 
-    <!-- Tests with the tag "long" are left out, unless the caller says -DexcludedGroups=none. -->
+    <!-- Tests tagged "long" run only with -DexcludedGroups=none. -->
     <excludedGroups>long</excludedGroups>
+    <!-- Applies to every test and lifecycle method without a @Timeout of its own. -->
+    <test.timeout>5m</test.timeout>
+    <!-- Additional JVM options for the tests of one module. -->
+    <test.module.args/>
+    <surefire.version>3.5.4</surefire.version>
 
     <error-prone.version>2.42.0</error-prone.version>
     <nullaway.version>0.14.3</nullaway.version>
@@ -235,12 +240,26 @@
           </configuration>
         </plugin>
         <plugin>
+          <!-- Unit tests (*Test) run with "mvn test" and do not need etcd. -->
           <artifactId>maven-surefire-plugin</artifactId>
-          <version>3.5.4</version>
+          <version>${surefire.version}</version>
           <configuration>
             <trimStackTrace>false</trimStackTrace>
             <redirectTestOutputToFile>true</redirectTestOutputToFile>
-            <argLine>${test.jvm.args}</argLine>
+            <runOrder>alphabetical</runOrder>
+            <argLine>${test.jvm.args} ${test.module.args} -Djunit.jupiter.execution.timeout.default=${test.timeout}</argLine>
+          </configuration>
+        </plugin>
+        <plugin>
+          <!-- Integration tests (*IT) run with "mvn verify" and need etcd or promtool on the PATH. -->
+          <artifactId>maven-failsafe-plugin</artifactId>
+          <version>${surefire.version}</version>
+          <configuration>
+            <classesDirectory>${project.build.outputDirectory}</classesDirectory>
+            <trimStackTrace>false</trimStackTrace>
+            <redirectTestOutputToFile>true</redirectTestOutputToFile>
+            <runOrder>alphabetical</runOrder>
+            <argLine>${test.jvm.args} ${test.module.args} -Djunit.jupiter.execution.timeout.default=${test.timeout}</argLine>
           </configuration>
         </plugin>
         <plugin>
@@ -297,6 +316,17 @@
     </pluginManagement>
     <plugins>
       <plugin>
+        <artifactId>maven-failsafe-plugin</artifactId>
+        <executions>
+          <execution>
+            <goals>
+              <goal>integration-test</goal>
+              <goal>verify</goal>
+            </goals>
+          </execution>
+        </executions>
+      </plugin>
+      <plugin>
         <artifactId>maven-enforcer-plugin</artifactId>
         <version>3.6.2</version>
         <dependencies>
@@ -308,7 +338,7 @@
         </dependencies>
         <executions>
           <execution>
-            <id>one-of-everything</id>
+            <id>enforce-versions</id>
             <goals>
               <goal>enforce</goal>
             </goals>
@@ -381,7 +411,7 @@
         <jdk>[24,)</jdk>
       </activation>
       <properties>
-        <!-- Netty loads native code; protobuf 3 uses sun.misc.Unsafe. Both are known. -->
+        <!-- Suppresses expected warnings: Netty loads native code, and protobuf 3 uses sun.misc.Unsafe. -->
         <test.jvm.args>--enable-native-access=ALL-UNNAMED --sun-misc-unsafe-memory-access=allow</test.jvm.args>
         <compiler.jvm.arg>--sun-misc-unsafe-memory-access=allow</compiler.jvm.arg>
       </properties>

@@ -92,11 +92,11 @@ job_fetch() {
 
 job_tests() { run_tests 3.5 "$@"; }
 # Also checks that the simulation notices when a safety rule is removed from the code.
-job_all-tests() { run_tests 3.5 -DexcludedGroups=none -Dsimulation.rules=all '-Dsurefire.excludes=**/*$*,**/FaultMatrixTest.java' "$@"; }
+job_all-tests() { run_tests 3.5 -DexcludedGroups=none -Dsimulation.rules=all '-Dfailsafe.excludes=**/*$*,**/FaultMatrixIT.java' "$@"; }
 
 job_faults() {
     tree=$out/packages
-    run_tests 3.5 -Dfaults=all -Dtest=FaultMatrixTest -pl agent/daemon -am \
+    run_tests 3.5 -Dfaults=all -Dtest=FaultMatrixIT -pl agent/daemon -am \
         -Dmaven.compiler.useIncrementalCompilation=false && grep -q '^fault matrix (all' "$tree/agent/daemon/target/fault-matrix.txt"
 }
 
@@ -113,6 +113,8 @@ run_tests() {
     local etcd
     etcd=$(etcd_directory "$1") || return 1
     shift
+    # Surefire runs any class that -Dtest names, including integration tests.
+    [[ $* != *-Dtest=* ]] || set -- -DskipITs "$@"
     PATH=$etcd:$PATH:$(promtool_directory) ETCD_AGENT_TEST_ETCD_BIN=$etcd \
         maven verify -T 2 --fail-at-end -Denforcer.skip -Dspotless.check.skip -Dsurefire.failIfNoSpecifiedTests=false \
         -Dfaults.seed="$(git -C "$root" rev-parse HEAD 2>/dev/null)" "$@" || return 1

@@ -36,10 +36,9 @@
     <dependency>
       <groupId>io.etcd</groupId>
       <artifactId>jetcd-core</artifactId>
-      <!-- We speak through the gRPC stubs that jetcd generates, on channels of our own: jetcd's
-           client has no deadlines, goes on with a call that was cancelled, and dials anew for each
-           status. Without its client nothing loads Vert.x, Failsafe or google.rpc: 8 MB less on
-           every node. -->
+      <!-- The agent uses jetcd's generated gRPC stubs on its own channels: jetcd's client has no deadlines, continues
+           canceled calls, and opens a new connection for every status request. Without the client, Vert.x, Failsafe
+           and google.rpc are never loaded, which saves 8 MB per node. -->
       <exclusions>
         <exclusion>
           <groupId>io.vertx</groupId>
@@ -106,10 +105,15 @@
   </dependencies>
 
   <properties>
-    <!-- Which cases of the fault matrix: some, all, or the name of one. -->
+    <!-- The fault matrix cases to run: some, all, or the name of one case. -->
     <faults>some</faults>
-    <!-- Chooses a few of those: any text, such as the name of a commit. -->
+    <!-- Selects the cases for "some": any string, such as a commit hash. -->
     <faults.seed/>
+    <!-- Cluster tests spend half of their time waiting. -->
+    <forkCount>2</forkCount>
+    <!-- Most tests finish before C2 compilation pays off. The TLS property mirrors Main, and must be set before the
+         first test that uses TLS. -->
+    <test.module.args>-XX:TieredStopAtLevel=1 -Djdk.tls.rejectClientInitiatedRenegotiation=true -Dfaults=${faults} -Dfaults.seed=${faults.seed}</test.module.args>
   </properties>
 
   <build>
@@ -125,22 +129,6 @@
             </goals>
           </execution>
         </executions>
-      </plugin>
-      <plugin>
-        <artifactId>maven-surefire-plugin</artifactId>
-        <configuration>
-          <!-- Tests of clusters wait for half of their time. By this order the long ones begin first. -->
-          <forkCount>2</forkCount>
-          <runOrder>alphabetical</runOrder>
-          <!-- Most tests are over before code that was compiled better would pay. -->
-          <argLine>${test.jvm.args} -XX:TieredStopAtLevel=1</argLine>
-          <systemPropertyVariables>
-            <faults>${faults}</faults>
-            <faults.seed>${faults.seed}</faults.seed>
-            <!-- As Main says it, before whichever test is the first that speaks TLS. -->
-            <jdk.tls.rejectClientInitiatedRenegotiation>true</jdk.tls.rejectClientInitiatedRenegotiation>
-          </systemPropertyVariables>
-        </configuration>
       </plugin>
     </plugins>
   </build>

@@ -10,7 +10,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
 /**
- * Errors that the etcd in these tests does not return. {@link AuthenticationTest} tries the remedies for the others on
+ * Errors that the etcd in these tests does not return. {@link AuthenticationIT} tries the remedies for the others on
  * a real etcd.
  */
 class CredentialsTest {

@@ -25,7 +25,7 @@ import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** Uses misbehaving servers. {@link TlsTest} and the tests of the health checks use a real etcd. */
+/** Uses misbehaving servers. {@link TlsIT} and the tests of the health checks use a real etcd. */
 class EtcdHttpTest {
 
     private static final Duration LONG = Duration.ofSeconds(60);

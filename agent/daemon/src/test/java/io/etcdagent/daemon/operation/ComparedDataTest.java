@@ -170,7 +170,7 @@ final class ComparedDataTest {
 
     /**
      * Members that know their hashes, and no disruption record. They are not real, because nobody can wait in a test
-     * until 8 GiB are hashed. {@code AgentsRecoverMembersTest} compares the data of real ones. Any other call fails.
+     * until 8 GiB are hashed. {@code AgentsRecoverMembersIT} compares the data of real ones. Any other call fails.
      */
     private final class Members implements EtcdConnections {
 

@@ -27,7 +27,7 @@ import java.util.stream.Stream;
 
 /**
  * An etcd cluster in memory, with one member on each simulated host. For agents that restart members, it behaves like
- * etcd 3.5: {@code SimulatedEtcdTest} compares it with a real one. No members are added or removed.
+ * etcd 3.5: {@code SimulatedEtcdIT} compares it with a real one. No members are added or removed.
  *
  * <p>What the members have agreed on exists only once, in {@link KeyStore} and in the fields of this class. Each member
  * only knows how far it has followed, and which leader it has. A request is answered if a leader with a quorum stands

@@ -1,0 +1,98 @@
+package io.etcdagent.daemon;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import io.etcdagent.daemon.testing.SharedClusters;
+import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.RolloutRequest;
+import io.etcdagent.protocol.RolloutState;
+import io.etcdagent.protocol.RolloutView;
+import io.etcdagent.protocol.RolloutView.RolloutMemberState;
+import io.etcdagent.protocol.client.AgentProblemException;
+import io.etcdagent.testkit.Etcdctl;
+import io.etcdagent.testkit.TestAgent;
+import io.etcdagent.testkit.TestAgents;
+import java.util.List;
+import java.util.Optional;
+import org.jspecify.annotations.Nullable;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.ExtendWith;
+
+/** Tests what a rollout would do, and when it does not start. */
+@ExtendWith(SharedClusters.class)
+final class AgentsPlanRolloutsIT {
+
+    private static final String ROLLOUTS = "/etcd-agent/rollouts/";
+
+    private final TestAgents agents;
+    private final Etcdctl etcdctl;
+
+    AgentsPlanRolloutsIT(TestAgents agents) {
+        this.agents = agents;
+        this.etcdctl = new Etcdctl(agents.get(0).endpoint());
+    }
+
+    @Test
+    void aRehearsalShowsThePlanAndEveryOpenGateAndDeclaresNothing() throws Exception {
+        TestAgent leader = agents.leader();
+        String before = etcdctl.run("get", "--prefix", ROLLOUTS);
+
+        RolloutView plan = agents.get(1).startRollout(request(null, true));
+        RolloutView ofOlderOnes = agents.get(1).startRollout(request("3.0.0", true));
+
+        assertEquals(RolloutState.PLANNED, plan.state());
+        assertEquals(leader.name(), plan.members().get(2).name());
+        List<String> gates = plan.gates().stream().map(GateView::name).toList();
+        assertTrue(gates.containsAll(List.of("others-healthy", "every-agent-present")), plan.toString());
+        assertTrue(plan.gates().stream().allMatch(GateView::passed), plan.toString());
+        assertTrue(
+                ofOlderOnes.members().stream().allMatch(member -> member.state() == RolloutMemberState.SKIPPED),
+                ofOlderOnes.toString());
+        assertEquals(before, etcdctl.run("get", "--prefix", ROLLOUTS));
+    }
+
+    @Test
+    void aRolloutOfANewerFormIsLeftAloneAndSaysSo() {
+        Optional<String> pointer = etcdctl.keys(ROLLOUTS + "current").isEmpty()
+                ? Optional.empty()
+                : Optional.of(etcdctl.values(ROLLOUTS + "current").strip());
+        String record = "{\"version\":3,\"id\":\"of-the-future\",\"state\":\"running\"}";
+        etcdctl.run("put", ROLLOUTS + "of-the-future", record);
+        etcdctl.run("put", ROLLOUTS + "current", "{\"version\":1,\"id\":\"of-the-future\"}");
+
+        agents.get(0).awaitPendingWork("of-the-future has version 3");
+        AgentProblemException refused =
+                assertThrows(AgentProblemException.class, () -> agents.get(0).startRollout(request(null, false)));
+        assertEquals(503, refused.problem().status());
+        assertEquals(record, etcdctl.values(ROLLOUTS + "of-the-future").strip());
+
+        etcdctl.run("del", ROLLOUTS + "of-the-future");
+        pointer.ifPresentOrElse(
+                value -> etcdctl.run("put", ROLLOUTS + "current", value),
+                () -> etcdctl.run("del", ROLLOUTS + "current"));
+    }
+
+    @Test
+    void anAgentThatIsMissingKeepsARolloutFromBeginningAndOneThatHasJustStartedIsWaitedFor() throws Exception {
+        TestAgent missing = agents.get(2);
+        missing.terminate();
+
+        AgentProblemException refused =
+                assertThrows(AgentProblemException.class, () -> agents.get(0).startRollout(request(null, false)));
+        // As right after all agents were installed.
+        missing.start();
+        RolloutView plan = agents.get(0).startRollout(request(null, true));
+
+        assertEquals(
+                List.of("every-agent-present"),
+                refused.gates().stream().map(GateView::name).toList());
+        assertTrue(refused.gates().get(0).evidence().contains(missing.name()), refused.toString());
+        assertTrue(plan.gates().stream().allMatch(GateView::passed), plan.toString());
+    }
+
+    private static RolloutRequest request(@Nullable String olderThan, boolean dryRun) {
+        return new RolloutRequest(null, "a test", null, 0.2, null, olderThan, 0, dryRun);
+    }
+}

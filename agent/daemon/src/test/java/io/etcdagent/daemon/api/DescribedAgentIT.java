@@ -1,0 +1,44 @@
+package io.etcdagent.daemon.api;
+
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import io.etcdagent.daemon.http.Curl;
+import io.etcdagent.daemon.testing.SharedClusters;
+import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.testkit.TestAgent;
+import io.etcdagent.testkit.TestAgents;
+import java.util.List;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.ExtendWith;
+
+/** Compares the answers of a real agent about a real member with the description of the API. */
+@ExtendWith(SharedClusters.class)
+final class DescribedAgentIT {
+
+    /** Its answer goes on until the client leaves. */
+    private static final String WATCH_ROUTE = "GET /v1/watch";
+
+    private final OpenApiSpec spec = new OpenApiSpec();
+
+    @Test
+    void getRoutes_realAgent_matchSpec(TestAgents agents) throws Exception {
+        TestAgent agent = agents.get(0);
+        String id = agent.submit(OperationKind.RESTART);
+        agent.awaitResult(id);
+        agents.awaitHealthy();
+        int requests = 0;
+        for (String route : spec.operations().keySet()) {
+            if (!route.startsWith("GET ") || route.equals(WATCH_ROUTE)) {
+                continue;
+            }
+            OpenApiSpec.Example example = spec.examples(route).get(0);
+            String target = example.target().replace("/5f3a", "/" + id);
+            Curl.Result response = Curl.run(
+                    agent.socket(), List.of("http://localhost" + target).toArray(String[]::new));
+            spec.assertMatches(route, response);
+            assertTrue(response.status() < 500 || route.contains("health"), () -> route + " " + response);
+            requests++;
+        }
+        assertTrue(requests > 20, requests + " routes");
+    }
+}

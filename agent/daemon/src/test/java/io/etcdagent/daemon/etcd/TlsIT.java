@@ -1,0 +1,189 @@
+package io.etcdagent.daemon.etcd;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import io.etcdagent.daemon.etcd.EtcdException.Kind;
+import io.etcdagent.daemon.testing.SharedClusters;
+import io.etcdagent.daemon.testing.TestConnections;
+import io.etcdagent.testkit.EtcdProcess;
+import io.etcdagent.testkit.LocalCluster;
+import io.etcdagent.testkit.TestCertificates;
+import io.etcdagent.testkit.TestCertificates.IssuedCertificate;
+import java.io.IOException;
+import java.net.URI;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.nio.file.StandardCopyOption;
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.concurrent.atomic.AtomicLong;
+import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.ExtendWith;
+import org.junit.jupiter.api.io.TempDir;
+
+@ExtendWith(SharedClusters.class)
+class TlsIT {
+
+    private static final Duration DEADLINE = Duration.ofSeconds(10);
+
+    @TempDir
+    private Path directory;
+
+    private static LocalCluster cluster;
+    private static EtcdProcess member;
+    private static IssuedCertificate client;
+
+    private final AtomicLong clock = new AtomicLong();
+
+    @BeforeAll
+    static void start() {
+        cluster = LocalCluster.tls(1);
+        member = cluster.createMember(0);
+        client = cluster.certificates().issue("client", List.of("DNS:client"));
+    }
+
+    @AfterAll
+    static void stop() {
+        cluster.close();
+    }
+
+    private static TlsFiles files(Path ca, IssuedCertificate client) {
+        return new TlsFiles(ca, Optional.of(client.certificate()), Optional.of(client.key()));
+    }
+
+    private Path ca() {
+        return cluster.certificates().ca();
+    }
+
+    /** The message of a call that must fail because of its connection. */
+    private static String failure(TestConnections opened, URI endpoint) {
+        try (TestConnections connections = opened) {
+            EtcdException failure = assertThrows(
+                    EtcdException.class, () -> connections.to(endpoint).status(DEADLINE));
+            assertEquals(Kind.UNREACHABLE, failure.kind(), failure.getMessage());
+            return failure.getMessage();
+        }
+    }
+
+    private static void assertSays(String expected, String message) {
+        assertTrue(message.contains(expected), message);
+    }
+
+    @Test
+    void aMemberOfAnotherAuthorityIsNotTrusted() throws Exception {
+        Path stranger = TestCertificates.create(directory).ca();
+        assertSays(
+                "its TLS certificate is not signed by an authority in the CA file",
+                failure(TestConnections.tls(files(stranger, client)), member.clientUrl()));
+    }
+
+    @Test
+    void aCertificateOfTheMemberThatHasExpiredOrIsForAnotherHostIsNamed() throws Exception {
+        String address = "IP:" + member.clientUrl().getHost();
+        // etcd reads its certificate again for each handshake.
+        cluster.certificates().issueExpired(member.name(), List.of(address));
+        assertSays(
+                "its TLS certificate has expired",
+                failure(TestConnections.tls(files(ca(), client)), member.clientUrl()));
+        cluster.certificates().issue(member.name(), List.of("DNS:elsewhere", "IP:127.9.9.9"));
+        assertSays(
+                "its TLS certificate is for another name",
+                failure(TestConnections.tls(files(ca(), client)), member.clientUrl()));
+        IOException refused = assertThrows(IOException.class, () -> metrics(files(ca(), client)));
+        assertSays(member.clientUrl().getHost(), String.valueOf(refused.getMessage()));
+        cluster.certificates().issue(member.name(), List.of(address));
+    }
+
+    @Test
+    void aClientCertificateThatIsMissingOrHasExpiredIsRefusedByTheMember() throws Exception {
+        TlsFiles none = new TlsFiles(ca(), Optional.empty(), Optional.empty());
+        TlsFiles late = files(ca(), cluster.certificates().issueExpired("late", List.of("DNS:late")));
+        for (TlsFiles refused : List.of(none, late)) {
+            assertSays(
+                    "it refused our TLS client certificate", failure(TestConnections.tls(refused), member.clientUrl()));
+        }
+        assertThrows(IOException.class, () -> metrics(none));
+        assertEquals(200, metrics(files(ca(), client)).status());
+    }
+
+    /** Reads etcd's metrics, which it serves over HTTP. */
+    private static EtcdHttp.Answer metrics(TlsFiles files) throws IOException {
+        return new EtcdHttp(Optional.of(new CurrentTls(files, System::nanoTime)), System::nanoTime)
+                .get(member.clientUrl(), "/metrics", DEADLINE);
+    }
+
+    @Test
+    void renewedFilesAreUsedAsSoonAsTheyFitTogetherAndAWatchGoesOn() throws Exception {
+        Path certificate = Files.copy(client.certificate(), directory.resolve("agent.pem"));
+        Path key = Files.copy(client.key(), directory.resolve("agent-key.pem"));
+        TlsFiles files =
+                new TlsFiles(Files.copy(ca(), directory.resolve("ca.pem")), Optional.of(certificate), Optional.of(key));
+        CurrentTls tls = new CurrentTls(files, clock::get);
+        RecordedWatch watch = new RecordedWatch();
+        try (TestConnections connections = TestConnections.tls(tls, files.cert())) {
+            connections.to(member).watch("/renewed/", watch);
+            watch.awaitStart();
+            IssuedCertificate next = cluster.certificates().issue("next", List.of("DNS:next"));
+            renew(certificate, next.certificate());
+            statusLater(connections);
+            assertEquals(Optional.of(key + ": is not the key of the certificate in " + certificate), tls.fault());
+            renew(key, next.key());
+            statusLater(connections);
+            assertEquals(Optional.empty(), tls.fault());
+
+            // etcd reads its own certificate again for each handshake, but its trusted CAs only when it starts.
+            List<String> names = List.of("IP:" + member.clientUrl().getHost());
+            TestCertificates renewed = TestCertificates.create(directory.resolve("renewed"));
+            IssuedCertificate server = renewed.issue(member.name(), names);
+            renew(ca().resolveSibling(member.name() + ".pem"), server.certificate());
+            renew(ca().resolveSibling(member.name() + "-key.pem"), server.key());
+            renew(files.ca(), renewed.ca());
+            statusLater(connections);
+
+            connections.to(member).commit(Transaction.begin().put("/renewed/a", "1"), DEADLINE);
+            watch.awaitChanges(1);
+            assertEquals(List.of(), watch.ends());
+            cluster.certificates().issue(member.name(), names);
+        }
+    }
+
+    private static void renew(Path file, Path by) throws IOException {
+        Path beside = Files.copy(by, file.resolveSibling("new"));
+        Files.move(beside, file, StandardCopyOption.ATOMIC_MOVE);
+    }
+
+    /** Makes a call at a time when the files are due to be checked again. */
+    private void statusLater(TestConnections connections) throws EtcdException {
+        clock.addAndGet(Duration.ofSeconds(2).toNanos());
+        connections.to(member).status(DEADLINE);
+    }
+
+    @Test
+    void plainHttpToATlsMemberSaysSo() {
+        URI plain = URI.create("http://" + member.clientUrl().getAuthority());
+        assertSays("it stopped, or it does not speak http", failure(TestConnections.plain(), plain));
+    }
+
+    @Test
+    void tlsToAPlainMemberSaysSo(LocalCluster plain) throws Exception {
+        URI https = URI.create("https://" + plain.createMember(0).clientUrl().getAuthority());
+        assertSays("it stopped, or it does not speak https", failure(TestConnections.tls(files(ca(), client)), https));
+    }
+
+    @Test
+    void anEndpointToWhichNoConnectionIsPossibleIsNamedWithTheReason() {
+        Map<String, String> reasons = Map.of(
+                "https://127.0.0.1:2379", "no certificate authority is configured",
+                "ftp://127.0.0.1:1", "it is neither http nor https",
+                "http://127.0.0.1", "it is not of the form https://host:port",
+                "unix:///run/etcd.sock", "it is not of the form https://host:port");
+        reasons.forEach((endpoint, reason) -> assertEquals(
+                endpoint + ": \"status\" failed: " + reason, failure(TestConnections.plain(), URI.create(endpoint))));
+    }
+}

@@ -1,0 +1,240 @@
+package io.etcdagent.daemon.metrics;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import io.etcdagent.daemon.api.Samples;
+import io.etcdagent.daemon.backup.Backups.Watched;
+import io.etcdagent.daemon.checks.EtcdMetrics;
+import io.etcdagent.daemon.checks.EtcdMetrics.Histogram;
+import io.etcdagent.daemon.checks.NodeMeasurements;
+import io.etcdagent.daemon.checks.NodeMeasurements.DiskSpace;
+import io.etcdagent.daemon.cluster.HealthObservation;
+import io.etcdagent.daemon.cluster.RollbackDetector.Mark;
+import io.etcdagent.daemon.coordination.DisruptionRecord;
+import io.etcdagent.daemon.coordination.DisruptionRecord.Disruption;
+import io.etcdagent.daemon.coordination.SharedState.CachedDisruption;
+import io.etcdagent.daemon.etcd.CertificateFacts;
+import io.etcdagent.daemon.etcd.CertificateFile;
+import io.etcdagent.daemon.etcd.MemberList;
+import io.etcdagent.daemon.operation.PendingWork;
+import io.etcdagent.daemon.testing.Promtool;
+import io.etcdagent.daemon.testing.SampleCluster;
+import io.etcdagent.protocol.HealthReport;
+import io.etcdagent.protocol.HealthReport.CheckState;
+import io.etcdagent.protocol.HealthReport.CheckView;
+import io.etcdagent.protocol.HealthReport.MemberHealth;
+import io.etcdagent.protocol.HealthReport.MemberVerdict;
+import io.etcdagent.protocol.OperationEvent;
+import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.OperationState;
+import io.etcdagent.protocol.Phase;
+import io.etcdagent.protocol.RolloutState;
+import io.etcdagent.protocol.RolloutView.RolloutMemberState;
+import io.etcdagent.testkit.Exposition;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.OptionalDouble;
+import java.util.OptionalLong;
+import java.util.stream.Collectors;
+import org.junit.jupiter.api.Test;
+
+class AgentMetricsIT {
+
+    private static final Histogram SPREAD =
+            new Histogram(List.of(new Histogram.Bucket(0.001, 3), new Histogram.Bucket(0.002, 5)), 6, 0.75);
+
+    private static final String M1 = SampleCluster.id(1).hex();
+    private static final String M2 = SampleCluster.id(2).hex();
+
+    private final PrometheusText page = new PrometheusText();
+
+    /**
+     * Writes each metric at least once, so that a name that is missing in the table is found here and not by
+     * Prometheus.
+     */
+    @Test
+    void agentWritesExactlyTheMetricsInTheTable() {
+        page.put("etcd_agent_build_info", 1, "1.0");
+        page.put("etcd_agent_health_age_seconds", 1);
+        page.put("etcd_agent_measures_age_seconds", 1);
+        page.put("etcd_agent_rollout_not_understood", false);
+        AgentMetrics.health(page, seen(), report());
+        MemberList members = seen().cluster().members().orElseThrow();
+        AgentMetrics.highWater(page, members, Map.of(SampleCluster.id(1), new Mark(3, 100, "then")));
+        AgentMetrics.measurements(page, measured(List.of(etcd(OptionalDouble.of(0))), 4096));
+        AgentMetrics.disruption(page, disruption("2026-11-01T00:00:10Z"));
+        AgentMetrics.operations(page, Optional.of(OperationKind.RESTART), new PendingWork.None());
+        AgentMetrics.rollout(page, Samples.rollout("r", RolloutState.PAUSED, 1, RolloutMemberState.FAILED));
+        AgentMetrics.backups(page, new Watched(Duration.ofHours(6), Duration.ofHours(1), false));
+        AgentMetrics.process(page);
+        EventCounters counters = new EventCounters(System::nanoTime);
+        counters.accepted(OperationKind.RESTART).accept(ended());
+        counters.writeTo(page);
+
+        assertEquals("", Promtool.complaintsAbout(page.text()));
+        Exposition read = read();
+        assertEquals(
+                Metric.ALL.stream().map(Metric::name).sorted().toList(),
+                read.families().stream().toList());
+        assertEquals(Metric.ALL.stream().collect(Collectors.toMap(Metric::name, Metric::type)), read.types());
+        assertEquals(Metric.ALL.stream().collect(Collectors.toMap(Metric::name, Metric::help)), read.helps());
+    }
+
+    @Test
+    void membersHaveOnlyTheirOwnNumbersAndMissingOnesAreLeftOut() {
+        AgentMetrics.health(page, seen(), report());
+        Exposition read = read();
+
+        String cluster = SampleCluster.CLUSTER.hex();
+        assertEquals(1, read.value("etcd_agent_node_info", "cluster_id", cluster, "member", "m1", "member_id", M1));
+        assertEquals(1, read.value("etcd_agent_cluster_members", "role", "learner"));
+        assertEquals(1, read.value("etcd_agent_cluster_quorum_members"));
+        assertEquals(90, read.value("etcd_agent_member_raft_applied_index", "member_id", M1));
+        assertEquals(10, read.value("etcd_agent_member_raft_lag_entries", "member_id", M1));
+        assertEquals(1, read.value("etcd_agent_member_is_learner", "member_id", M2));
+        assertEquals(1, read.value("etcd_agent_member_rolled_back", "member_id", M2));
+        assertEquals(
+                List.of(),
+                read.findAll("etcd_agent_member_raft_index", "member_id", M2),
+                "another member answers at its address");
+        assertEquals(1, read.value("etcd_agent_alarm", "member", "m2", "alarm", "NOSPACE"));
+        assertEquals(1, read.value("etcd_agent_cluster_verdict", "verdict", "degraded"));
+        assertEquals(0, read.value("etcd_agent_cluster_verdict", "verdict", "healthy"));
+        assertEquals(1, read.value("etcd_agent_check_state", "check", "disk-space", "state", "warning"));
+    }
+
+    @Test
+    void disruptionIsReportedEvenIfItsStartCannotBeParsed() {
+        AgentMetrics.disruption(page, disruption("once upon a time"));
+        Exposition read = read();
+
+        assertEquals(1, read.value("etcd_agent_disruption", "member", "node2", "kind", "stop", "phase", "stop"));
+        assertEquals(List.of(), read.findAll("etcd_agent_disruption_start_timestamp_seconds"));
+    }
+
+    @Test
+    void leftoversAreReportedByKind() {
+        AgentMetrics.operations(page, Optional.empty(), new PendingWork.StoppedOnPurpose("words"));
+
+        assertEquals(1, read().value("etcd_agent_leftover", "state", "kept-down"));
+        assertEquals(0, read().value("etcd_agent_leftover", "state", "owed"));
+        assertEquals(0, read().value("etcd_agent_operation_running", "kind", "restart"));
+    }
+
+    @Test
+    void measurementsAreReported() {
+        AgentMetrics.measurements(page, measured(List.of(etcd(OptionalDouble.empty())), 4096));
+        Exposition read = read();
+
+        assertEquals(1, read.value("etcd_agent_etcd_metrics_up"));
+        String fsync = "etcd_agent_etcd_wal_fsync_duration_seconds";
+        assertEquals(3, read.value(fsync + "_bucket", "le", "0.001"));
+        assertEquals(5, read.value(fsync + "_bucket", "le", "0.002"));
+        assertEquals(6, read.value(fsync + "_bucket", "le", "+Inf"));
+        assertEquals(6, read.value(fsync + "_count"));
+        assertEquals(0.75, read.value(fsync + "_sum"));
+        assertEquals(2, read.value("etcd_agent_etcd_leader_changes_seen_total"));
+        assertEquals(1, read.value("etcd_agent_etcd_slow_applies_total"));
+        assertEquals(List.of(), read.findAll("etcd_agent_etcd_proposals_failed_total"));
+        assertEquals(4096, read.value("etcd_agent_quota_bytes"));
+    }
+
+    @Test
+    void failedMeasurementsAreLeftOut() {
+        AgentMetrics.measurements(page, measured(List.of(), -1));
+        Exposition read = read();
+
+        assertEquals(0, read.value("etcd_agent_etcd_metrics_up"));
+        assertFalse(read.families().contains("etcd_agent_etcd_wal_fsync_duration_seconds"));
+        assertEquals(List.of(), read.findAll("etcd_agent_quota_bytes"), "there is none");
+        assertEquals(1, read.findAll("etcd_agent_disk_free_bytes").size());
+        assertEquals(60, read.value("etcd_agent_disk_free_bytes", "path", "/var/lib/etcd"));
+        assertEquals(100, read.value("etcd_agent_disk_size_bytes", "path", "/var/lib/etcd"));
+        String expiry = "etcd_agent_certificate_expiry_timestamp_seconds";
+        assertEquals(1, read.findAll(expiry).size());
+        assertEquals(1_800_000_000, read.value(expiry, "path", "/pki/own.pem"));
+    }
+
+    @Test
+    void unsignedNumbersOfEtcdStayPositive() {
+        assertEquals(0x1p63, AgentMetrics.unsigned(Long.MIN_VALUE));
+        assertEquals(7, AgentMetrics.unsigned(7));
+        assertTrue(AgentMetrics.unsigned(-1) > 1.8e19);
+    }
+
+    private Exposition read() {
+        return Exposition.parse(page.text());
+    }
+
+    /** At the address of the second member, the first one answers. */
+    private static HealthObservation seen() {
+        return SampleCluster.of(1)
+                .learner(2)
+                .committed(100)
+                .applied(1, 90)
+                .answeredBy(2, SampleCluster.id(1))
+                .rolledBack(2)
+                .alarm(2, "NOSPACE")
+                .seen();
+    }
+
+    private static HealthReport report() {
+        HealthReport report = Samples.degradedHealth("an alarm");
+        return new HealthReport(
+                report.cluster(),
+                List.of(new MemberHealth(
+                        M1, "m1", null, MemberVerdict.HEALTHY, true, false, 100, 90, 9, 8, "3.5.9", null)),
+                report.node(),
+                null,
+                null,
+                List.of(new CheckView("disk-space", CheckState.WARNING, "found", null, null, "percent", "why", null)));
+    }
+
+    private static CachedDisruption disruption(String since) {
+        Disruption record = Samples.disruption("op-1", OperationKind.STOP, Phase.STOP, since);
+        return new CachedDisruption(
+                new CachedDisruption.Content.Present(new DisruptionRecord.Standing(record, 1, 1)),
+                Duration.ofSeconds(1),
+                Optional.empty());
+    }
+
+    private static OperationEvent ended() {
+        return new OperationEvent(
+                1, "now", 10, Samples.operation(OperationKind.RESTART, OperationState.SUCCEEDED, Phase.CLEANUP, ""));
+    }
+
+    private static EtcdMetrics etcd(OptionalDouble proposalsFailed) {
+        return new EtcdMetrics(
+                0,
+                SPREAD,
+                SPREAD,
+                2,
+                OptionalDouble.empty(),
+                OptionalDouble.of(1),
+                OptionalDouble.of(0),
+                proposalsFailed);
+    }
+
+    private static NodeMeasurements measured(List<EtcdMetrics> etcd, long quota) {
+        CertificateFacts own = new CertificateFacts(
+                "CN=own", false, Instant.EPOCH, Instant.ofEpochSecond(1_800_000_000), List.of(), true, true);
+        return new NodeMeasurements(
+                etcd,
+                Optional.empty(),
+                OptionalLong.of(quota),
+                List.of(
+                        new DiskSpace(Path.of("/var/lib/etcd"), 100, 60, Optional.empty()),
+                        new DiskSpace(Path.of("/var/lib/wal"), 0, 0, Optional.of("stale handle"))),
+                List.of(
+                        new CertificateFile(Path.of("/pki/own.pem"), List.of(own), Optional.empty()),
+                        new CertificateFile(Path.of("/pki/lost.pem"), List.of(), Optional.of("no such file"))),
+                Optional.empty(),
+                0);
+    }
+}

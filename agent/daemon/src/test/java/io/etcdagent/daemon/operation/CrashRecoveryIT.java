@@ -1,0 +1,536 @@
+package io.etcdagent.daemon.operation;
+
+import static io.etcdagent.daemon.operation.DependenciesBesideOneMember.NODE;
+import static io.etcdagent.daemon.operation.DependenciesBesideOneMember.accepted;
+import static io.etcdagent.daemon.operation.DependenciesBesideOneMember.left;
+import static io.etcdagent.daemon.operation.DependenciesBesideOneMember.request;
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertInstanceOf;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import io.etcdagent.daemon.cluster.HealthObservation;
+import io.etcdagent.daemon.coordination.DisruptionRecord;
+import io.etcdagent.daemon.operation.DependenciesBesideOneMember.MemoryJournal;
+import io.etcdagent.daemon.operation.Operation.NotStopped;
+import io.etcdagent.daemon.preflight.PreflightFinding;
+import io.etcdagent.daemon.testing.QuickTime;
+import io.etcdagent.daemon.testing.SampleCluster;
+import io.etcdagent.daemon.testing.SharedClusters;
+import io.etcdagent.daemon.testing.TestConnections;
+import io.etcdagent.daemon.testing.TestSteps;
+import io.etcdagent.daemon.testing.TestTime;
+import io.etcdagent.daemon.time.Pulse;
+import io.etcdagent.daemon.time.Time;
+import io.etcdagent.daemon.unit.Hooks.HookResult;
+import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.OperationState;
+import io.etcdagent.protocol.Phase;
+import io.etcdagent.testkit.LocalCluster;
+import java.net.URI;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.List;
+import java.util.Optional;
+import java.util.concurrent.atomic.AtomicLong;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.ExtendWith;
+import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+
+/** Runs passes of crash recovery, with a real etcd for the record. Time passes with each look at the member. */
+@ExtendWith(SharedClusters.class)
+class CrashRecoveryIT {
+
+    private static final Duration CALL = Duration.ofSeconds(30);
+
+    /** As long as a pass waits for the member, so that each pass ends after one look. */
+    private static final Duration ONE_LOOK = Duration.ofSeconds(10);
+
+    private static final Duration MINUTE = Duration.ofMinutes(1);
+
+    private final AtomicLong now = new AtomicLong();
+    private final Time time = new TestTime(now::get);
+    private final MemoryJournal journal = new MemoryJournal();
+    private final TestConnections connections = TestConnections.plain();
+    private final DependenciesBesideOneMember beside;
+    private final WatchedUnit unit = new WatchedUnit(now::get);
+    private final TestSteps steps = new TestSteps();
+    private boolean home;
+
+    CrashRecoveryIT(LocalCluster cluster) {
+        beside =
+                new DependenciesBesideOneMember(connections, cluster.endpoints().get(0), CALL);
+    }
+
+    @AfterEach
+    void leaveNoRecord() throws Exception {
+        beside.removeRecord();
+        connections.close();
+    }
+
+    /** The supervisor may still have a stop in its queue, which a start cancels. */
+    @Test
+    void etcdIsToldToStartThoughItIsSeenToRunAndItsMemberIsNotKnownYet() throws Exception {
+        restartMayHaveStopped();
+
+        assertInstanceOf(PendingWork.MemberUnknown.class, crashRecovery().pass(Optional.empty()));
+
+        assertEquals(1, unit.starts());
+    }
+
+    @Test
+    void theRescueTimerIsArmedAtTheFirstPassAndThenOnceAMinute() throws Exception {
+        restartMayHaveStopped();
+
+        passesFor(MINUTE.multipliedBy(3), crashRecovery());
+
+        List<Duration> armings = unit.armed();
+        assertEquals(Duration.ZERO, armings.get(0));
+        assertTrue(armings.size() >= 3, armings.toString());
+        for (int next = 1; next < armings.size(); next++) {
+            Duration gap = armings.get(next).minus(armings.get(next - 1));
+            assertTrue(
+                    gap.compareTo(MINUTE) >= 0 && gap.compareTo(MINUTE.plus(ONE_LOOK.multipliedBy(2))) <= 0,
+                    "a minute apart, but for a look: " + armings);
+        }
+    }
+
+    @Test
+    void theTimerIsDisarmedOnceTheMemberIsBackAndArmedAtOnceForTheNextOne() throws Exception {
+        CrashRecovery crashRecovery = crashRecovery();
+        restartMayHaveStopped();
+        assertInstanceOf(PendingWork.NotBack.class, pass(crashRecovery));
+        home = true;
+        assertEquals(new PendingWork.None(), pass(crashRecovery));
+        assertEquals(1, unit.disarmed());
+
+        home = false;
+        restartMayHaveStopped();
+        assertInstanceOf(PendingWork.NotBack.class, pass(crashRecovery));
+        assertEquals(2, unit.armed().size());
+
+        // Somebody else has brought it back.
+        journal.entry = Optional.empty();
+        assertEquals(new PendingWork.None(), pass(crashRecovery));
+        restartMayHaveStopped();
+        pass(crashRecovery);
+        assertEquals(3, unit.armed().size());
+    }
+
+    /** Only the record shows that the member is not back, and systemd refuses this agent's starts. */
+    @Test
+    void anAgentThatCannotStartEtcdLeavesItToTheRescueTimer() throws Exception {
+        beside.writeRecord(OperationKind.RESTART, Phase.START);
+        unit.breakDown();
+
+        passesFor(MINUTE.multipliedBy(2), crashRecovery());
+
+        assertEquals(1, unit.armed().size());
+    }
+
+    /**
+     * The member may have been unhealthy before, which is why it was to be restarted, and nobody can restart it while
+     * the record exists.
+     */
+    @Test
+    void theRecordOfARestartThatHadStoppedNothingIsRemovedThoughTheMemberIsNotWell() throws Exception {
+        leave(OperationKind.RESTART, Phase.ARM_TIMER);
+        assertEquals(new PendingWork.None(), pass(crashRecovery()));
+        assertFalse(beside.hasRecord());
+        assertEquals(1, unit.disarmed());
+
+        // There was no quorum when the restart was given up, so its record remains.
+        beside.writeRecord(OperationKind.RESTART, Phase.START);
+        restartMayHaveStopped();
+        journal.entry = journal.entry.map(restart -> restart.undone(OperationState.FAILED));
+        assertEquals(new PendingWork.None(), pass(crashRecovery()));
+        assertFalse(beside.hasRecord());
+        assertEquals(0, unit.starts());
+    }
+
+    /** The supervisor may still have a stop in its queue, which only a start cancels. */
+    @Test
+    void nothingIsClearedBeforeAStartIsTaken() throws Exception {
+        leave(OperationKind.RESTART, Phase.STOP);
+        unit.breakDown();
+
+        assertInstanceOf(PendingWork.Unfinished.class, pass(crashRecovery()));
+
+        assertTrue(beside.hasRecord());
+    }
+
+    /** The agent died before it told the supervisor to stop etcd. */
+    @Test
+    void aStopThatWasWrittenDownAndNotCarriedOutIsTakenBack() throws Exception {
+        leave(OperationKind.STOP, Phase.STOP);
+        home = true;
+
+        assertEquals(new PendingWork.None(), pass(crashRecovery()));
+
+        assertEquals(1, unit.starts());
+        assertFalse(beside.hasRecord());
+    }
+
+    /**
+     * The stop was refused without a quorum, so its record remains. Then another operation was written to the journal.
+     */
+    @Test
+    void theRecordOfAStopThatNobodyElseKnowsOfIsRemovedWhereEtcdRuns() throws Exception {
+        beside.writeRecord(OperationKind.STOP, Phase.STOP);
+        home = true;
+
+        assertEquals(new PendingWork.None(), pass(crashRecovery()));
+
+        assertFalse(beside.hasRecord());
+    }
+
+    @Test
+    void aHarmfulStartIsHeldBackUntilAnOperatorStartsEtcd() throws Exception {
+        leave(OperationKind.RESTART, Phase.STOP);
+        unit.breakDown();
+        unit.setPreflight(PreflightFinding.Kind.VERSION_SKEW);
+
+        assertInstanceOf(PendingWork.StoppedOnPurpose.class, pass(crashRecovery()));
+        assertEquals(1, unit.disarmed());
+
+        // The repair may be only half done.
+        unit.setPreflight();
+        assertInstanceOf(PendingWork.StoppedOnPurpose.class, pass(crashRecovery()));
+        assertEquals(0, unit.starts());
+        assertEquals(List.of(), unit.armed());
+        assertTrue(beside.hasRecord());
+
+        unit.mend();
+        home = true;
+        assertEquals(new PendingWork.None(), pass(crashRecovery()));
+        assertFalse(beside.hasRecord());
+    }
+
+    @Test
+    void aPreflightThatFailsDelaysTheStartButDoesNotHoldItBack() throws Exception {
+        leave(OperationKind.RESTART, Phase.STOP);
+        unit.breakDown();
+        unit.setPreflight(PreflightFinding.Kind.CHECK_FAILED);
+        assertInstanceOf(PendingWork.Unfinished.class, pass(crashRecovery()));
+        assertEquals(0, unit.starts() + unit.disarmed());
+
+        unit.setPreflight(PreflightFinding.Kind.SETTINGS_REJECTED);
+        pass(crashRecovery());
+        assertEquals(1, unit.starts());
+    }
+
+    @ParameterizedTest
+    @CsvSource({"RECOVER, true, 0", "REBUILD, true, 0", "RECOVER, false, 1", "REBUILD, false, 1"})
+    void anAbandonedReplacementLeavesTheUnitAsItFoundIt(OperationKind kind, boolean wasDown, int starts)
+            throws Exception {
+        journal.entry = Optional.of(DependenciesBesideOneMember.left(kind, Phase.STOP, null, null)
+                .withBaseline(new JournalEntry.Baseline(wasDown, List.of(), 0)));
+
+        pass(crashRecovery());
+
+        assertEquals(starts, unit.starts());
+        assertFalse(journal.entry.orElseThrow().running());
+    }
+
+    @Test
+    void aRebootAfterWhichTheMembersDifferHasFailed() throws Exception {
+        journal.entry = Optional.of(
+                DependenciesBesideOneMember.left(OperationKind.REBOOT_LOCK, Phase.HOOK, null, null, "earlier boot")
+                        .withBaseline(new JournalEntry.Baseline(false, List.of("abc"), 0)));
+        home = true;
+
+        assertEquals(new PendingWork.None(), pass(crashRecovery()));
+
+        assertEquals(OperationState.FAILED, journal.entry.orElseThrow().state());
+        assertTrue(journal.entry.orElseThrow().failedVerification());
+    }
+
+    @Test
+    void anEtcdThatCrashedInADefragmentationIsStarted() throws Exception {
+        leave(OperationKind.DEFRAGMENT, Phase.VERIFY);
+        unit.breakDown();
+        pass(crashRecovery());
+        assertEquals(0, unit.starts(), "an operator has stopped it");
+
+        unit.crash();
+        pass(crashRecovery());
+        assertEquals(1, unit.starts());
+    }
+
+    /** Its data may be damaged. With any other pending work a recovery would be refused. */
+    @Test
+    void aMemberThatDiedWhileItWasDefragmentedCanBeRecovered() throws Exception {
+        leave(OperationKind.DEFRAGMENT, Phase.VERIFY);
+
+        assertInstanceOf(PendingWork.NotBack.class, pass(crashRecovery()));
+
+        assertEquals(0, unit.starts());
+        assertTrue(beside.hasRecord());
+    }
+
+    @Test
+    void aStopThatWasCarriedOutIsKeptUntilAStartIsWrittenDown() throws Exception {
+        CrashRecovery crashRecovery = crashRecovery();
+        leave(OperationKind.STOP, Phase.STOP);
+        unit.breakDown();
+
+        assertInstanceOf(PendingWork.StoppedOnPurpose.class, pass(crashRecovery));
+
+        assertEquals(0, unit.starts());
+
+        leave(OperationKind.START, Phase.START);
+        unit.mend();
+        home = true;
+
+        assertEquals(new PendingWork.None(), pass(crashRecovery));
+
+        assertEquals(1, unit.starts());
+        assertFalse(beside.hasRecord());
+    }
+
+    /** Writes journal and record as an agent leaves them if it dies in this phase. */
+    private void leave(OperationKind kind, Phase phase) throws Exception {
+        journal.entry = Optional.of(left(kind, phase, "run-2", null));
+        beside.writeRecord(kind, phase);
+    }
+
+    /** The supervisor restarts an etcd that exits by itself. That does not mean that the stop was carried out. */
+    @Test
+    void aStopThatWasTakenBackStaysSoThoughEtcdRunsAnewBeforeItIsWell() throws Exception {
+        journal.entry = Optional.of(left(OperationKind.STOP, Phase.STOP, "run-2", null));
+        CrashRecovery crashRecovery = crashRecovery();
+        assertInstanceOf(PendingWork.NotBack.class, pass(crashRecovery));
+
+        unit.runAnew();
+
+        assertInstanceOf(PendingWork.NotBack.class, pass(crashRecovery));
+    }
+
+    /** Otherwise no start would be accepted. */
+    @Test
+    void aMemberIsKeptDownThoughTheDiskTakesNoJournal() throws Exception {
+        journal.entry = Optional.of(left(OperationKind.STOP, Phase.STOP, "run-2", null));
+        journal.full = true;
+        unit.breakDown();
+
+        assertInstanceOf(PendingWork.StoppedOnPurpose.class, pass(crashRecovery()));
+    }
+
+    @Test
+    void etcdIsNotStartedIntoAStepThatCannotBeSeenNowAndThen() throws Exception {
+        journal.entry = Optional.of(left(OperationKind.RESTART, Phase.HOOK, "run-1", "reseed"));
+        steps.start("reseed");
+        CrashRecovery crashRecovery = crashRecovery();
+
+        for (boolean seen : List.of(false, true, false)) {
+            steps.seen(seen);
+            assertInstanceOf(PendingWork.Unfinished.class, pass(crashRecovery));
+            now.addAndGet(Duration.ofSeconds(20).toNanos());
+        }
+
+        assertEquals(0, unit.starts());
+    }
+
+    /** The host may go down at any moment, and then its record must exist. */
+    @Test
+    void etcdIsNotStartedWhileAnOrderedRebootIsYetToCome() throws Exception {
+        journal.entry = Optional.of(left(OperationKind.RESTART, Phase.HOOK, "run-1", "reboot"));
+        steps.start("reboot");
+        steps.ends(Optional.of(new HookResult(true, "exit status 0")));
+
+        assertInstanceOf(PendingWork.Unfinished.class, pass(crashRecovery()));
+
+        assertEquals(0, unit.starts());
+    }
+
+    @Test
+    void aRestartThatRebootedItsHostHasSucceededOnceTheMemberIsBack() throws Exception {
+        leave(OperationKind.RESTART, Phase.HOOK);
+        journal.entry = Optional.of(left(OperationKind.RESTART, Phase.HOOK, "run-1", "reboot", "the boot before"));
+        assertInstanceOf(PendingWork.NotBack.class, pass(crashRecovery()));
+        home = true;
+
+        assertEquals(new PendingWork.None(), pass(crashRecovery()));
+
+        assertEquals(OperationState.SUCCEEDED, journal.entry.orElseThrow().state());
+        assertFalse(beside.hasRecord());
+    }
+
+    @Test
+    void aRebootLockStandsUntilTheHostWasRebootedAndItsMemberIsBack() throws Exception {
+        CrashRecovery crashRecovery = crashRecovery();
+        leave(OperationKind.REBOOT_LOCK, Phase.HOOK);
+        home = true;
+        assertInstanceOf(PendingWork.StoppedOnPurpose.class, pass(crashRecovery));
+        assertEquals(0, unit.starts());
+
+        home = false;
+        journal.entry = Optional.of(left(OperationKind.REBOOT_LOCK, Phase.HOOK, "run-1", null, "the boot before"));
+        assertInstanceOf(PendingWork.NotBack.class, pass(crashRecovery));
+        home = true;
+
+        assertEquals(new PendingWork.None(), pass(crashRecovery));
+
+        assertEquals(OperationState.SUCCEEDED, journal.entry.orElseThrow().state());
+        assertFalse(beside.hasRecord());
+    }
+
+    /** Otherwise a script that requests the lock again would be refused until somebody releases it. */
+    @Test
+    void aRebootLockCanBeRecognizedThoughItsAgentDiedBeforeItsRecordWasComplete() throws Exception {
+        leave(OperationKind.REBOOT_LOCK, Phase.HOOK);
+        beside.writeRecord(OperationKind.REBOOT_LOCK, Phase.RECORD);
+
+        assertInstanceOf(PendingWork.StoppedOnPurpose.class, pass(crashRecovery()));
+
+        DisruptionRecord record = beside.with(unit, this::look, journal, time).record();
+        assertEquals(Phase.HOOK, record.read().orElseThrow().disruption().phase());
+    }
+
+    /** The quorum may be missing just because this member is down. */
+    @Test
+    void whatARecoveryMayHaveStoppedIsStartedWithoutAQuorum() throws Exception {
+        journal.entry = Optional.of(left(OperationKind.RECOVER, Phase.STOP, "run-1", null));
+
+        assertInstanceOf(PendingWork.NotBack.class, passWithoutQuorum());
+
+        assertEquals(1, unit.starts());
+    }
+
+    /** For the same reason. With any other pending work a start would be refused. */
+    @Test
+    void aMemberThatWasStoppedBeforeItsRecoveryCanBeStartedWithoutAQuorum() throws Exception {
+        journal.entry = Optional.of(left(OperationKind.RECOVER, Phase.STOP, "run-1", null)
+                .after(Optional.of(left(OperationKind.STOP, Phase.HOOK, "run-1", null))));
+
+        assertInstanceOf(PendingWork.StoppedOnPurpose.class, passWithoutQuorum());
+
+        assertEquals(0, unit.starts());
+    }
+
+    private PendingWork passWithoutQuorum() throws InterruptedException {
+        Dependencies alone = new DependenciesBesideOneMember(
+                        connections, URI.create("http://127.0.0.1:1"), Duration.ofSeconds(1))
+                .with(unit, this::look, journal, time);
+        return pass(new CrashRecovery(alone, new Pulse(now::get)));
+    }
+
+    /**
+     * The recovery was refused, or its agent died, before it changed anything, so the member still has to be started.
+     */
+    @Test
+    void aRecoveryThatChangedNothingForgetsNoRestart() throws Exception {
+        restartMayHaveStopped();
+        Optional<JournalEntry> restart = journal.entry;
+
+        OperationRun refused = recovery();
+        refused.begin(Phase.CHECK, "checking the gates");
+        refused.undo(NotStopped.refused("closed", List.of()));
+        assertEquals(restart, journal.entry);
+
+        recovery().begin(Phase.CHECK, "checking the gates");
+        OperationRun anotherAfterItsAgentDied = recovery();
+        anotherAfterItsAgentDied.begin(Phase.CHECK, "checking the gates");
+        anotherAfterItsAgentDied.undo(NotStopped.refused("closed", List.of()));
+        assertEquals(restart, journal.entry);
+
+        recovery().begin(Phase.CHECK, "checking the gates");
+        crashRecovery().pass(Optional.empty());
+        assertEquals(1, unit.starts());
+        assertEquals(restart, journal.entry);
+    }
+
+    /** The member may have been brought back by hand, and the others may need it. */
+    @Test
+    void aRemovalIsNotResumedByACheckThatShowsNothing() throws Exception {
+        beside.writeRecord(OperationKind.RECOVER, Phase.REMOVE);
+        JournalEntry removal = left(OperationKind.RECOVER, Phase.REMOVE, "run-1", null)
+                .replacing(new ReplacementPlan(NODE.member().hex(), null, false));
+        Dependencies blind =
+                beside.with(unit, () -> SampleCluster.of(3).noList().seen(), journal, time);
+
+        Operation.Result result = new RecoverOperation(run(removal, blind)).run();
+
+        assertTrue(result.unfinished());
+        assertTrue(result.message().contains("waits for a member list"), result.message());
+    }
+
+    /** An operator has replaced the dead one by hand while the agent was down. Any attempt to stop etcd would fail. */
+    @Test
+    void aMemberThatHasAlreadyReplacedTheDeadOneIsNotStopped(@TempDir Path directory) throws Exception {
+        unit.joinFile(Files.createFile(directory.resolve("etcd.env")));
+        home = true;
+        Time quick = new QuickTime(now::get, pause -> now.addAndGet(pause.toNanos()));
+        for (Phase phase : List.of(Phase.REMOVE, Phase.MOVE_ASIDE)) {
+            beside.writeRecord(OperationKind.RECOVER, phase);
+            JournalEntry begun = left(OperationKind.RECOVER, phase, "run-1", null)
+                    .replacing(new ReplacementPlan(SampleCluster.id(7).hex(), null, false));
+            Dependencies dependencies = beside.with(
+                    unit,
+                    steps,
+                    this::look,
+                    journal,
+                    quick,
+                    Optional.of(SampleCluster.configured("m1", Optional.empty(), SampleCluster.peerUrl(1))));
+
+            Operation.Result result = new RecoverOperation(run(begun, dependencies)).run();
+
+            assertEquals(OperationState.SUCCEEDED, result.state(), result.message());
+        }
+    }
+
+    /** An agent that cannot start etcd must let the timer elapse. */
+    @Test
+    void anotherAttemptToStartANewMemberDoesNotPutOffTheRescueTimer() throws Exception {
+        beside.writeRecord(OperationKind.RECOVER, Phase.CATCH_UP);
+        JournalEntry joining = left(OperationKind.RECOVER, Phase.CATCH_UP, "run-1", null)
+                .replacing(new ReplacementPlan(null, NODE.member().hex(), false));
+        unit.breakDown();
+
+        Operation.Result result =
+                new RecoverOperation(run(joining, beside.with(unit, this::look, journal, time))).run();
+
+        assertTrue(result.unfinished());
+        assertEquals(List.of(), unit.armed());
+    }
+
+    private OperationRun recovery() {
+        return run(accepted("op-2", request(OperationKind.RECOVER)), beside.with(unit, this::look, journal, time));
+    }
+
+    private OperationRun run(JournalEntry recovery, Dependencies dependencies) {
+        OperationEvents events = new OperationEvents(recovery, NODE.memberName(), new Pulse(now::get), time);
+        return new OperationRun(recovery, request(OperationKind.RECOVER), Duration.ZERO, NODE, events, dependencies);
+    }
+
+    private void passesFor(Duration time, CrashRecovery crashRecovery) throws InterruptedException {
+        long end = now.get() + time.toNanos();
+        while (now.get() < end) {
+            assertInstanceOf(PendingWork.NotBack.class, pass(crashRecovery));
+            now.addAndGet(Duration.ofSeconds(1).toNanos());
+        }
+    }
+
+    private static PendingWork pass(CrashRecovery crashRecovery) throws InterruptedException {
+        return crashRecovery.pass(Optional.of(NODE));
+    }
+
+    private void restartMayHaveStopped() {
+        journal.entry = Optional.of(left(OperationKind.RESTART, Phase.VERIFY, "run-1", null));
+    }
+
+    private CrashRecovery crashRecovery() {
+        return new CrashRecovery(beside.with(unit, steps, this::look, journal, time), new Pulse(now::get));
+    }
+
+    /** While {@code home} is true, the only member leads and serves reads; otherwise no member answers. */
+    private HealthObservation look() {
+        now.addAndGet(ONE_LOOK.toNanos());
+        SampleCluster seen = SampleCluster.of(1).observedAt(now.get()).unit(Optional.of(unit.state()));
+        return (home ? seen : seen.silent(1)).seen();
+    }
+}

@@ -1,0 +1,580 @@
+package io.etcdagent.daemon.preflight;
+
+import static io.etcdagent.daemon.preflight.PreflightFinding.Kind.CHECK_FAILED;
+import static io.etcdagent.daemon.preflight.PreflightFinding.Kind.FORCE_NEW_CLUSTER;
+import static io.etcdagent.daemon.preflight.PreflightFinding.Kind.IGNORED_SETTINGS;
+import static io.etcdagent.daemon.preflight.PreflightFinding.Kind.INVALID_CERTIFICATE;
+import static io.etcdagent.daemon.preflight.PreflightFinding.Kind.NOT_CHECKED;
+import static io.etcdagent.daemon.preflight.PreflightFinding.Kind.NO_DATA;
+import static io.etcdagent.daemon.preflight.PreflightFinding.Kind.PEER_URL_MISMATCH;
+import static io.etcdagent.daemon.preflight.PreflightFinding.Kind.RELOAD_NEEDED;
+import static io.etcdagent.daemon.preflight.PreflightFinding.Kind.SETTINGS_REJECTED;
+import static io.etcdagent.daemon.preflight.PreflightFinding.Kind.VERSION_SKEW;
+import static io.etcdagent.daemon.preflight.PreflightFinding.Kind.WRONG_DATA;
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import io.etcdagent.daemon.cluster.ClusterView;
+import io.etcdagent.daemon.cluster.MemberCache;
+import io.etcdagent.daemon.discovery.EtcdDiscovery;
+import io.etcdagent.daemon.discovery.EtcdSettings;
+import io.etcdagent.daemon.etcd.ClusterId;
+import io.etcdagent.daemon.etcd.EtcdVersion;
+import io.etcdagent.daemon.etcd.Member;
+import io.etcdagent.daemon.etcd.MemberId;
+import io.etcdagent.daemon.etcd.MemberList;
+import io.etcdagent.daemon.gates.NextStartGate;
+import io.etcdagent.daemon.preflight.PreflightFinding.Kind;
+import io.etcdagent.daemon.testing.SampleCluster;
+import io.etcdagent.daemon.testing.TestConnections;
+import io.etcdagent.daemon.time.SystemTime;
+import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.systemd.Systemctl;
+import io.etcdagent.systemd.UnitName;
+import io.etcdagent.testkit.Await;
+import io.etcdagent.testkit.Commands;
+import io.etcdagent.testkit.EtcdBinaries;
+import io.etcdagent.testkit.EtcdProcess;
+import io.etcdagent.testkit.LocalCluster;
+import io.etcdagent.testkit.TestCertificates;
+import io.etcdagent.testkit.TestCertificates.IssuedCertificate;
+import java.io.IOException;
+import java.net.URI;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.nio.file.StandardCopyOption;
+import java.time.Duration;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Locale;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
+import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+import org.junit.jupiter.params.provider.ValueSource;
+
+/** Asks a real etcd about units that a stand-in for systemctl prints, beside a member that is running. */
+final class HostPreflightIT {
+
+    private static final String ETCD = EtcdBinaries.etcd().toString();
+    private static final List<String> LOOPBACK = List.of("IP:127.0.0.1");
+
+    private static LocalCluster cluster;
+    private static EtcdProcess member;
+    private static ClusterView view;
+
+    @TempDir
+    private Path directory;
+
+    private final Map<String, String> variables = new LinkedHashMap<>();
+    private String command = ETCD;
+    private String moreProperties = "";
+    private String propertiesOfOtherUnits = "";
+    private List<Path> sandboxed = List.of();
+    private Optional<HostPreflight> preflight = Optional.empty();
+
+    @BeforeAll
+    static void startMember() throws Exception {
+        cluster = LocalCluster.plain(1);
+        member = cluster.createMember(0);
+        try (TestConnections connections = TestConnections.plain()) {
+            view = viewOf(
+                    connections.to(member.clientUrl()).members(Duration.ofSeconds(30)), new MemberId(member.id()));
+        }
+        EtcdSettings settings =
+                EtcdSettings.of(Map.of("data-dir", member.dataDirectory().toString()), "", Path.of("/"));
+        Await.until(
+                "the cluster version is stored",
+                Duration.ofSeconds(30),
+                () -> DataCheck.storedClusterVersion(settings)
+                        .filter(version -> version.minor() > 0)
+                        .isPresent());
+    }
+
+    private static ClusterView viewOf(MemberList members, MemberId local) {
+        return new ClusterView(
+                Optional.of(members), Duration.ZERO, Optional.of(local), List.of(), List.of(), Optional.empty(), 0);
+    }
+
+    @AfterAll
+    static void stopMember() {
+        cluster.close();
+    }
+
+    @BeforeEach
+    void useTheSettingsOfTheMember() {
+        variables.put("ETCD_NAME", member.name());
+        variables.put("ETCD_DATA_DIR", member.dataDirectory().toString());
+        variables.put("ETCD_LISTEN_CLIENT_URLS", member.clientUrl().toString());
+        variables.put("ETCD_ADVERTISE_CLIENT_URLS", member.clientUrl().toString());
+        variables.put("ETCD_LISTEN_PEER_URLS", member.peerUrl().toString());
+        variables.put("ETCD_INITIAL_ADVERTISE_PEER_URLS", member.peerUrl().toString());
+    }
+
+    private PreflightReport check(ClusterView current) throws IOException {
+        Path environment = Files.writeString(
+                directory.resolve("etcd.env"),
+                variables.entrySet().stream().map(entry -> entry + "\n").collect(Collectors.joining()));
+        Files.writeString(directory.resolve("show"), """
+        LoadState=loaded
+        ExecStart={ path=etcd ; argv[]=%s ; ignore_errors=no ; }
+        EnvironmentFiles=%s (ignore_errors=no)
+        WorkingDirectory=%s
+        %s
+        """.formatted(command, environment, directory, moreProperties));
+        Files.writeString(directory.resolve("show-other"), "LoadState=loaded\n" + propertiesOfOtherUnits);
+        if (preflight.isEmpty()) {
+            Path systemctl = Commands.writeScript(
+                    directory.resolve("systemctl"),
+                    "cd '" + directory + "'; case $* in *etcd.service*) cat show ;; *) cat show-other ;; esac");
+            EtcdDiscovery discovery =
+                    new EtcdDiscovery(new Systemctl(systemctl.toString(), Duration.ofSeconds(30)), Path.of("/proc"));
+            preflight = Optional.of(new HostPreflight(
+                    () -> discovery.nextStartOfUnit(new UnitName("etcd.service")),
+                    directory.resolve("join.env"),
+                    directory,
+                    Optional.empty(),
+                    sandboxed,
+                    new SystemTime()));
+        }
+        return preflight.get().check(current);
+    }
+
+    private void assertFinds(Kind... expected) throws IOException {
+        assertFinds(view, expected);
+    }
+
+    private void assertFinds(ClusterView current, Kind... expected) throws IOException {
+        List<PreflightFinding> findings = check(current).findings();
+        assertEquals(
+                Set.of(expected),
+                findings.stream().map(PreflightFinding::kind).collect(Collectors.toSet()),
+                findings::toString);
+    }
+
+    private void assertQuotes(String text) throws IOException {
+        List<PreflightFinding> findings = check(view).findings();
+        assertTrue(findings.stream().anyMatch(finding -> finding.message().contains(text)), findings::toString);
+    }
+
+    /** Moves all settings into a config file, followed by more lines. */
+    private void useConfigFile(String more) throws IOException {
+        String settings = variables.entrySet().stream()
+                .map(entry ->
+                        entry.getKey().substring(5).toLowerCase(Locale.ROOT).replace('_', '-') + ": " + entry.getValue()
+                                + "\n")
+                .collect(Collectors.joining());
+        variables.clear();
+        command = ETCD + " --config-file "
+                + Files.writeString(directory.resolve("etcd.yml"), settings + more.replace("\\n", "\n") + "\n");
+    }
+
+    // --- Settings ---
+
+    @ParameterizedTest
+    @ValueSource(
+            strings = {
+                "%s",
+                "%s --snapshot-count 5 --pre-vote",
+                "/bin/bash -c GOMAXPROCS=$(nproc) %s --max-wals=\"3\"",
+                "/usr/bin/nice -n -5 /usr/bin/ionice -c2 -n0 %s"
+            })
+    void validSettingsPass(String execStart) throws IOException {
+        command = execStart.formatted(ETCD);
+        assertFinds();
+
+        variables.put("ETCD_ELECTION_TIMEOUT", "1");
+        assertFinds(SETTINGS_REJECTED);
+    }
+
+    @ParameterizedTest
+    @CsvSource({
+        "ETCD_SNAPSHOT_COUNT, banana, banana",
+        "ETCD_QUOTA_BACKEND_BYTES, 8G, 8G",
+        "ETCD_AUTO_COMPACTION_RETENTION, weekly, weekly",
+        "ETCD_LISTEN_CLIENT_URLS, http://some-name:2379, some-name",
+        "ETCD_LISTEN_CLIENT_URLS, http://192.0.2.1:2379, cannot assign",
+        "ETCD_LISTEN_CLIENT_URLS, https://127.0.0.1:2379, TLS",
+        "ETCD_LISTEN_CLIENT_URLS, http://127.0.0.1, host:port"
+    })
+    void rejectedSettingsAreReportedInEtcdsWords(String variable, String value, String quoted) throws IOException {
+        variables.put(variable, value);
+
+        assertFinds(SETTINGS_REJECTED);
+        assertQuotes(quoted);
+    }
+
+    @ParameterizedTest
+    @CsvSource({
+        "--no-such-flag, no-such-flag",
+        "--name=twice, ETCD_NAME",
+        "--listen-peer-urls=http://127.0.0.1:1, ETCD_LISTEN_PEER_URLS",
+        "--pre-vote true, not a valid flag"
+    })
+    void rejectedFlagsAreReportedInEtcdsWords(String flags, String quoted) throws IOException {
+        command = ETCD + " " + flags;
+
+        assertFinds(SETTINGS_REJECTED);
+        assertQuotes(quoted);
+    }
+
+    @Test
+    void validationTouchesNeitherDataNorLogNorSocket() throws IOException {
+        Path socket = Files.createFile(directory.resolve("localhost:2379"));
+        variables.remove("ETCD_DATA_DIR");
+        variables.put("ETCD_LISTEN_CLIENT_URLS", member.clientUrl() + ",unix://localhost:2379");
+        variables.put("ETCD_LOGGER", "zap");
+        command = ETCD + " --data-dir data -wal-dir=wal --log-outputs etcd.log";
+
+        assertFinds(NO_DATA);
+        assertTrue(Files.isRegularFile(socket));
+        assertEquals(
+                List.of(),
+                Stream.of("data", "wal", "etcd.log")
+                        .map(directory::resolve)
+                        .filter(Files::exists)
+                        .toList());
+    }
+
+    @Test
+    void settingsThatOnlyAFirstStartReadsAreNoProblem() throws IOException {
+        variables.put("ETCD_INITIAL_CLUSTER", "other=not-a-url");
+
+        assertFinds();
+    }
+
+    @ParameterizedTest
+    @CsvSource(
+            delimiter = '|',
+            value = {
+                "quota-backend-bytes: 8.589934592e+09 |",
+                "pre-vote: yes |",
+                "log-outputs: [etcd.log]\\nlogger: zap |",
+                "Data-Dir: elsewhere |",
+                "pre-vote: \"yes\" | REJECTED",
+                "snapshot-count: banana | REJECTED",
+                "a: b: c | REJECTED",
+                "quota-backend-byte: 1 | IGNORED",
+                "snapshot_count: 1 | IGNORED",
+                "cert-file: /a.pem | IGNORED",
+                "peer-transport-security:\\n  peer-cert-file: /a.pem | IGNORED"
+            })
+    void aConfigFileIsValidatedOnACopy(String lines, @Nullable String expected) throws IOException {
+        useConfigFile(lines);
+
+        assertFinds(
+                expected == null
+                        ? new Kind[0]
+                        : new Kind[] {expected.equals("IGNORED") ? IGNORED_SETTINGS : SETTINGS_REJECTED});
+        assertFalse(Files.exists(directory.resolve("etcd.log")) || Files.exists(directory.resolve("elsewhere")));
+    }
+
+    @Test
+    void flagsAndVariablesBesideAConfigFileAreIgnoredEvenIfHarmful() throws IOException {
+        useConfigFile("");
+        command += " --quota-backend-bytes=6442450944";
+        variables.put("ETCD_FORCE_NEW_CLUSTER", "true");
+
+        assertFinds(IGNORED_SETTINGS);
+        assertQuotes("--quota-backend-bytes");
+        assertQuotes("ETCD_FORCE_NEW_CLUSTER");
+    }
+
+    @Test
+    void anUnknownVariableIsReportedUnlessTheCommandLineUsesIt() throws IOException {
+        variables.put("ETCD_OPTS", "--max-wals 3");
+        command = ETCD + " $ETCD_OPTS";
+        assertFinds();
+
+        variables.put("ETCD_QUOTA_BYTES", "5");
+        assertFinds(IGNORED_SETTINGS);
+    }
+
+    @Test
+    void aUnitThatSystemdCannotStartAsItIsFails() throws IOException {
+        moreProperties = "NeedDaemonReload=yes";
+        assertFinds(RELOAD_NEEDED);
+        propertiesOfOtherUnits = moreProperties;
+        assertFinds();
+        moreProperties = "EnvironmentFiles=/no/such/file (ignore_errors=no)";
+        assertFinds(SETTINGS_REJECTED);
+        moreProperties = "LoadState=masked";
+        assertFinds(CHECK_FAILED);
+        moreProperties = "";
+        command = "/no/such/etcd";
+        assertFinds(SETTINGS_REJECTED);
+    }
+
+    @Test
+    void theLogFormatDoesNotMatter() throws IOException {
+        useConfigFile("log-format: console");
+
+        assertEquals(List.of(), check(view).restartBlockers());
+    }
+
+    // --- force-new-cluster ---
+
+    @ParameterizedTest
+    @ValueSource(
+            strings = {
+                "%s --force-new-cluster",
+                "%s -force-new-cluster=T --max-wals 3",
+                "/bin/sh -c exec %s --force-new-cluster=true"
+            })
+    void theFlagForceNewClusterIsHarmful(String execStart) throws IOException {
+        command = execStart.formatted(ETCD);
+
+        assertFinds(FORCE_NEW_CLUSTER);
+    }
+
+    @Test
+    void forceNewClusterIsHarmfulAsAVariableAndInAConfigFile() throws IOException {
+        variables.put("ETCD_FORCE_NEW_CLUSTER", "false");
+        assertFinds();
+        variables.put("ETCD_FORCE_NEW_CLUSTER", "1");
+        assertFinds(FORCE_NEW_CLUSTER);
+        variables.remove("ETCD_FORCE_NEW_CLUSTER");
+        useConfigFile("Force-New-Cluster: y");
+        assertFinds(FORCE_NEW_CLUSTER);
+    }
+
+    @Test
+    void aWrapperIsNeverRunAndPassesUnlessItForcesANewCluster() throws IOException {
+        Path ran = directory.resolve("ran");
+        command = Commands.writeScript(
+                        directory.resolve("etcd"),
+                        "touch " + ran + "\n# --force-new-cluster\nexec real --force-new-cluster=false")
+                .toString();
+        assertFinds(NOT_CHECKED);
+
+        Commands.writeScript(directory.resolve("etcd"), "export ETCD_FORCE_NEW_CLUSTER=\"true\"\nexec real");
+        assertFinds(NOT_CHECKED, FORCE_NEW_CLUSTER);
+
+        command = "/usr/bin/podman run etcd --force-new-cluster";
+        assertFinds(NOT_CHECKED, FORCE_NEW_CLUSTER);
+        assertFalse(Files.exists(ran));
+    }
+
+    // --- Version ---
+
+    @ParameterizedTest
+    @CsvSource({
+        "3.4.23, 3.4.0, true",
+        "3.5.16, 3.4.0, true",
+        "3.6.17, 3.4.0, false",
+        "3.4.45, 3.5.0, false",
+        "4.5.0, 3.5.0, false"
+    })
+    void theProgramMayBeOneMinorVersionAhead(String program, String current, boolean allowed) {
+        assertEquals(
+                allowed,
+                HostPreflight.checkVersion(
+                                Path.of("etcd"),
+                                EtcdVersion.parse(program).orElseThrow(),
+                                EtcdVersion.parse(current).orElseThrow())
+                        .isEmpty());
+    }
+
+    @Test
+    void withoutAStoredVersionTheOldestRunningMemberCounts() throws IOException {
+        variables.put("ETCD_DATA_DIR", directory.toString());
+        variables.remove("ETCD_INITIAL_ADVERTISE_PEER_URLS");
+
+        assertFinds(SampleCluster.of(3).runs(2, "3.2.0").cluster(), NO_DATA, VERSION_SKEW);
+    }
+
+    // --- Data ---
+
+    @Test
+    void aMemberWithoutDataMayOnlyStartToJoin() throws IOException {
+        variables.put("ETCD_DATA_DIR", directory.resolve("data").toString());
+        assertFinds(NO_DATA);
+        Files.createDirectories(directory.resolve("data/member/wal"));
+        assertFinds(NO_DATA);
+        // It would vote under its old ID, without its log.
+        variables.put("ETCD_INITIAL_CLUSTER_STATE", "existing");
+        assertFinds(NO_DATA);
+
+        Member added = new Member(new MemberId(7), "", List.of(member.peerUrl()), List.of(), true);
+        assertFinds(viewOf(
+                new MemberList(view.members().orElseThrow().clusterId(), List.of(added)), new MemberId(member.id())));
+
+        Files.writeString(directory.resolve("join.env"), "ETCD_INITIAL_CLUSTER_STATE=existing\n");
+        assertFinds();
+    }
+
+    @Test
+    void eitherHalfOfTheDataMayBeMissing() throws IOException {
+        variables.put("ETCD_WAL_DIR", directory.resolve("wal").toString());
+        assertFinds(NO_DATA);
+
+        variables.put(
+                "ETCD_WAL_DIR", member.dataDirectory().resolve("member/wal").toString());
+        variables.put("ETCD_DATA_DIR", directory.toString());
+        assertFinds(NO_DATA);
+    }
+
+    @Test
+    void anotherDirectoryThanThatOfTheRunningMemberIsWrongEvenWithACopy() throws IOException {
+        moreProperties = "MainPID=" + member.pid();
+        variables.put(
+                "ETCD_DATA_DIR",
+                Files.createSymbolicLink(directory.resolve("link"), member.dataDirectory())
+                        .toString());
+        assertFinds();
+
+        Path copy = directory.resolve("copy");
+        Commands.run(
+                List.of("cp", "-r", "--sparse=always", member.dataDirectory().toString(), copy.toString()));
+        variables.put("ETCD_DATA_DIR", copy.toString());
+        assertFinds(WRONG_DATA);
+    }
+
+    @Test
+    void dataOfAnotherClusterOrMemberIsWrong() throws IOException {
+        MemberList members = view.members().orElseThrow();
+        assertFinds(viewOf(new MemberList(new ClusterId(1), members.members()), new MemberId(member.id())), WRONG_DATA);
+
+        Member local =
+                new Member(new MemberId(7), "other", List.of(URI.create("http://127.0.0.1:7")), List.of(), false);
+        variables.put("ETCD_INITIAL_ADVERTISE_PEER_URLS", "http://127.0.0.1:7");
+        assertFinds(
+                viewOf(
+                        new MemberList(
+                                members.clusterId(), List.of(members.members().get(0), local)),
+                        local.id()),
+                WRONG_DATA);
+    }
+
+    @Test
+    void behindAWrapperTheDataMustBeWhereItWasFoundLast() throws IOException {
+        Path link = directory.resolve("data");
+        command = "/usr/bin/docker run etcd";
+        variables.put("ETCD_DATA_DIR", link.toString());
+        assertFinds(NOT_CHECKED);
+
+        Files.createSymbolicLink(link, member.dataDirectory());
+        assertFinds(NOT_CHECKED);
+
+        Files.delete(link);
+        preflight = Optional.empty();
+        assertFinds(NOT_CHECKED, NO_DATA);
+    }
+
+    @Test
+    void whatTheSandboxHidesIsNotMissing() throws IOException {
+        sandboxed = List.of(Path.of("/hidden"), directory);
+        variables.put("ETCD_DATA_DIR", "/hidden/etcd");
+        variables.put("ETCD_PEER_CERT_FILE", "/hidden/peer.pem");
+        assertFinds(NOT_CHECKED);
+
+        variables.put(
+                "ETCD_DATA_DIR",
+                Files.createDirectory(directory.resolve("visible"))
+                        .resolve("data")
+                        .toString());
+        assertFinds(NOT_CHECKED, NO_DATA);
+    }
+
+    @Test
+    void dataThatCannotBeReadPreventsARestartButNotARecovery() throws IOException {
+        Path loop = directory.resolve("loop");
+        variables.put("ETCD_DATA_DIR", Files.createSymbolicLink(loop, loop).toString());
+
+        assertFalse(NextStartGate.beforeRestart(check(view)).passed());
+        assertTrue(NextStartGate.beforeReplacement(check(view), OperationKind.RECOVER)
+                .passed());
+    }
+
+    @Test
+    void aMemberOfAClusterThatWasRebuiltMustNotStart() throws IOException {
+        MemberList rebuilt =
+                new MemberList(new ClusterId(1), view.members().orElseThrow().members());
+
+        assertFinds(
+                view.withOtherClusters(
+                        List.of(new ClusterView.OtherCluster(URI.create("http://127.0.0.1:7"), rebuilt))),
+                WRONG_DATA);
+    }
+
+    @Test
+    void aRecoveryDoesNotLeaveForceNewClusterBehind() throws IOException {
+        variables.put("ETCD_FORCE_NEW_CLUSTER", "true");
+
+        assertFalse(NextStartGate.beforeReplacement(check(view), OperationKind.RECOVER)
+                .passed());
+    }
+
+    // --- Peer URL and certificates ---
+
+    @Test
+    void thePeerUrlMustBeThatOnTheMemberList() throws IOException {
+        moreProperties = "MainPID=" + member.pid();
+        variables.put(
+                "ETCD_LISTEN_PEER_URLS", "http://0.0.0.0:" + member.peerUrl().getPort());
+        assertFinds();
+
+        variables.put("ETCD_LISTEN_PEER_URLS", "http://0.0.0.0:7");
+        assertFinds(PEER_URL_MISMATCH);
+
+        moreProperties = "";
+        variables.put("ETCD_INITIAL_ADVERTISE_PEER_URLS", "http://127.0.0.1:7");
+        assertFinds(PEER_URL_MISMATCH);
+    }
+
+    @Test
+    void thePeerCertificateMustLetTheMemberBackIn() throws IOException {
+        TestCertificates authority = TestCertificates.create(directory.resolve("ca"));
+        IssuedCertificate valid = authority.issue("valid", LOOPBACK);
+        IssuedCertificate foreign =
+                TestCertificates.create(directory.resolve("other")).issue("foreign", LOOPBACK);
+        variables.put("ETCD_LISTEN_PEER_URLS", "https://127.0.0.1:2380");
+        variables.put("ETCD_INITIAL_ADVERTISE_PEER_URLS", "https://127.0.0.1:2380");
+        variables.put("ETCD_PEER_TRUSTED_CA_FILE", authority.ca().toString());
+        variables.put("ETCD_PEER_CERT_FILE", "peer.pem");
+        variables.put("ETCD_PEER_KEY_FILE", "peer-key.pem");
+        ClusterView unknown = MemberCache.savedView(directory, new SystemTime());
+
+        for (IssuedCertificate invalid : List.of(
+                authority.issueExpired("expired", LOOPBACK),
+                authority.issueNotYetValid("early", LOOPBACK),
+                authority.issue("elsewhere", List.of("IP:127.0.0.2")),
+                authority.issueForServers("server", LOOPBACK),
+                foreign)) {
+            install(valid);
+            assertFinds(unknown);
+            install(invalid);
+            assertFinds(unknown, INVALID_CERTIFICATE);
+        }
+        install(new IssuedCertificate(valid.certificate(), foreign.key()));
+        assertTrue(check(unknown).findings().stream().anyMatch(finding -> finding.kind() == INVALID_CERTIFICATE));
+    }
+
+    @Test
+    void theClientCertificateMustBeValidToo() throws IOException {
+        TestCertificates authority = TestCertificates.create(directory.resolve("ca"));
+        variables.put("ETCD_LISTEN_CLIENT_URLS", "https://127.0.0.1:2379");
+        variables.put("ETCD_CERT_FILE", "peer.pem");
+        variables.put("ETCD_KEY_FILE", "peer-key.pem");
+        install(authority.issue("valid", LOOPBACK));
+        assertFinds();
+
+        install(authority.issueExpired("expired", LOOPBACK));
+        assertFinds(INVALID_CERTIFICATE);
+    }
+
+    private void install(IssuedCertificate issued) throws IOException {
+        Files.copy(issued.certificate(), directory.resolve("peer.pem"), StandardCopyOption.REPLACE_EXISTING);
+        Files.copy(issued.key(), directory.resolve("peer-key.pem"), StandardCopyOption.REPLACE_EXISTING);
+    }
+}

@@ -1,0 +1,87 @@
+package io.etcdagent.testkit;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import io.etcdagent.testkit.Workload.LostWrite;
+import java.nio.charset.StandardCharsets;
+import java.time.Duration;
+import java.util.List;
+import java.util.Optional;
+import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.TestInstance;
+
+@TestInstance(TestInstance.Lifecycle.PER_CLASS)
+final class WorkloadIT {
+
+    private static final Duration TIMEOUT = Duration.ofSeconds(60);
+
+    private LocalCluster cluster;
+
+    @BeforeAll
+    void startMembers() {
+        cluster = LocalCluster.plain(3);
+    }
+
+    @AfterAll
+    void stopMembers() {
+        cluster.close();
+    }
+
+    @Test
+    void maxStall_includesQuorumLoss() {
+        try (Workload workload = Workload.start(cluster.endpoints(), 2)) {
+            workload.awaitMore(5, TIMEOUT);
+            cluster.createMember(0).kill();
+            cluster.createMember(1).kill();
+            long quorumLostNanos = System.nanoTime();
+            Await.until(
+                    "the quorum is lost",
+                    TIMEOUT,
+                    () -> !cluster.createMember(2).isHealthy());
+            Duration outage = Duration.ofNanos(System.nanoTime() - quorumLostNanos);
+            cluster.createMember(0).start();
+            cluster.createMember(1).start();
+            workload.awaitMore(5, TIMEOUT);
+            // An answer may have been on its way when the second member was killed.
+            assertTrue(workload.maxStall().compareTo(outage.dividedBy(2)) > 0, workload.maxStall()::toString);
+        }
+    }
+
+    @Test
+    void stopAndFindLostWrites_reportsDeletedAndChangedKeysPerMember() {
+        Etcdctl etcdctl = new Etcdctl(cluster.createMember(0).clientUrl());
+        List<String> existingKeys = etcdctl.keys("/written/");
+        try (Workload workload = Workload.start(cluster.endpoints(), 1);
+                KeyWriter writer = new KeyWriter(cluster.createMember(0).clientUrl())) {
+            workload.awaitMore(5, TIMEOUT);
+            assertEquals(List.of(), workload.stopAndFindLostWrites());
+            List<String> newKeys = etcdctl.keys("/written/").stream()
+                    .filter(key -> !existingKeys.contains(key))
+                    .toList();
+            // Not the first ones: the members have just come back, and may not have acknowledged them.
+            String deletedKey = newKeys.get(newKeys.size() - 2);
+            String changedKey = newKeys.get(newKeys.size() - 1);
+            writer.delete(deletedKey.getBytes(StandardCharsets.UTF_8));
+            writer.put(changedKey, "another value").flush();
+            assertEquals(
+                    cluster.endpoints().stream()
+                            .flatMap(endpoint -> List.of(
+                                    new LostWrite(endpoint, deletedKey, expectedValue(deletedKey), Optional.empty()),
+                                    new LostWrite(
+                                            endpoint,
+                                            changedKey,
+                                            expectedValue(changedKey),
+                                            Optional.of("another value")))
+                                    .stream())
+                            .toList(),
+                    workload.stopAndFindLostWrites());
+        }
+    }
+
+    private static String expectedValue(String key) {
+        return "value " + key.substring(key.lastIndexOf('/') + 1);
+    }
+}

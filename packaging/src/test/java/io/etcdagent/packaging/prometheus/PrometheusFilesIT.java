@@ -1,0 +1,257 @@
+package io.etcdagent.packaging.prometheus;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+import static org.junit.jupiter.api.Assumptions.assumeTrue;
+
+import io.etcdagent.daemon.metrics.Metric;
+import io.etcdagent.testkit.Commands;
+import java.io.IOException;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.Collection;
+import java.util.HashMap;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Optional;
+import java.util.Set;
+import java.util.TreeSet;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+import org.snakeyaml.engine.v2.api.Load;
+import org.snakeyaml.engine.v2.api.LoadSettings;
+
+/** Checks that the files for Prometheus and Grafana are valid, and use only metrics that the agent has. */
+class PrometheusFilesIT {
+
+    private static final Path SHIPPED = Path.of("src/packages/prometheus");
+    private static final Path RULES = SHIPPED.resolve("etcd-agent.rules.yml");
+    private static final Path DASHBOARD = SHIPPED.resolve("etcd-agent.dashboard.json");
+    private static final Path RULE_TESTS = Path.of("src/test/prometheus/etcd-agent.rules.test.yml");
+
+    private static final Pattern TEXT = Pattern.compile("\"(?:[^\"\\\\]|\\\\.)*\"");
+
+    /**
+     * A metric, and in braces the labels in its selector. Names of metrics have at least three words. Names of labels
+     * have fewer, and names of functions are followed by a bracket.
+     */
+    private static final Pattern METRIC =
+            Pattern.compile("\\b(up|[a-z]+_[a-z]+_\\w+)\\b(?!\\s*[(])(?:[{]([^{}]*)[}])?");
+
+    private static final Pattern MATCHED_LABEL = Pattern.compile("([a-z_]+)\\s*(?:=~|!~|!=|=)");
+
+    /** The labels that Prometheus adds to everything that it scrapes. */
+    private static final Set<String> OF_PROMETHEUS = Set.of("job", "instance");
+
+    @TempDir
+    private Path directory = Path.of("");
+
+    @Test
+    void promtoolFindsNothingWrongWithTheRulesAndTheSampleOfAConfiguration() throws Exception {
+        promtool("check", "rules", "--lint-fatal", RULES.toString());
+        promtool(
+                "check",
+                "config",
+                "--syntax-only",
+                SHIPPED.resolve("prometheus.yml").toString());
+    }
+
+    @Test
+    void everyAlertFiresWhenItShouldAndStaysSilentWhenItShould() throws Exception {
+        promtool("test", "rules", RULE_TESTS.toString());
+    }
+
+    @Test
+    void everyAlertIsTestedFiringAndSilent() throws Exception {
+        Set<String> firing = new TreeSet<>();
+        Set<String> silent = new TreeSet<>();
+        for (Object test : list(map(read(RULE_TESTS)).get("tests"))) {
+            for (Object expected : list(map(test).getOrDefault("promql_expr_test", List.of()))) {
+                String alert =
+                        String.valueOf(map(expected).get("expr")).replaceAll(".*alertname=\"([A-Za-z]+)\".*", "$1");
+                (list(map(expected).get("exp_samples")).isEmpty() ? silent : firing).add(alert);
+            }
+        }
+        Set<String> all = alerts().stream()
+                .map(alert -> String.valueOf(alert.get("alert")))
+                .collect(Collectors.toCollection(TreeSet::new));
+
+        assertTrue(all.size() > 20, all::toString);
+        assertEquals(all, firing);
+        assertEquals(all, silent);
+    }
+
+    @Test
+    void everyAlertSaysWhatHappenedWhatItMeansAndWhatToRun() throws Exception {
+        for (Map<String, Object> alert : alerts()) {
+            String name = String.valueOf(alert.get("alert"));
+            Map<String, Object> annotations = map(alert.get("annotations"));
+            assertEquals(Set.of("summary", "description", "command"), annotations.keySet(), name);
+            assertTrue(
+                    Set.of("warning", "critical")
+                            .contains(String.valueOf(map(alert.get("labels")).get("severity"))),
+                    name);
+        }
+    }
+
+    @Test
+    void rulesUseOnlyMetricsOfTheAgent() throws Exception {
+        List<String> expressions = alerts().stream()
+                .map(alert -> String.valueOf(alert.get("expr")))
+                .toList();
+
+        Set<String> metrics = assertAllExported(expressions);
+        assertTrue(metrics.contains("etcd_agent_etcd_wal_fsync_duration_seconds_bucket"), metrics::toString);
+        assertTrue(metrics.contains("etcd_agent_disruption"), metrics::toString);
+    }
+
+    @Test
+    void theDashboardUsesOnlyMetricsOfTheAgent() throws Exception {
+        List<String> expressions = new ArrayList<>();
+        collect(read(DASHBOARD), expressions);
+        assertTrue(expressions.size() > 30, expressions::toString);
+
+        Set<String> metrics = assertAllExported(expressions);
+        assertTrue(metrics.contains("etcd_agent_node_info"), metrics::toString);
+        assertTrue(metrics.contains("process_cpu_seconds_total"), metrics::toString);
+    }
+
+    @Test
+    void promtoolReadsEveryExpressionOfTheDashboard() throws Exception {
+        List<String> expressions = new ArrayList<>();
+        collect(read(DASHBOARD), expressions);
+        StringBuilder rules = new StringBuilder("groups:\n  - name: dashboard\n    rules:\n");
+        int number = 0;
+        for (String expression : expressions) {
+            if (!expression.startsWith("label_values(")) {
+                rules.append("      - record: panel:").append(number++).append("\n        expr: '");
+                rules.append(expression.replace("'", "''")).append("'\n");
+            }
+        }
+        Path file = Files.writeString(directory.resolve("dashboard.yml"), rules.toString(), StandardCharsets.UTF_8);
+
+        promtool("check", "rules", file.toString());
+    }
+
+    @Test
+    void noTwoPanelsOfTheDashboardLieOnEachOther() throws Exception {
+        Set<String> places = new HashSet<>();
+        for (Object panel : list(map(read(DASHBOARD)).get("panels"))) {
+            Map<String, Object> place = map(map(panel).get("gridPos"));
+            int left = (Integer) place.getOrDefault("x", -1);
+            int top = (Integer) place.getOrDefault("y", -1);
+            for (int x = left; x < left + (Integer) place.getOrDefault("w", 0); x++) {
+                for (int y = top; y < top + (Integer) place.getOrDefault("h", 0); y++) {
+                    assertTrue(
+                            x >= 0 && x < 24 && places.add(x + "," + y),
+                            () -> String.valueOf(map(panel).get("title")));
+                }
+            }
+        }
+        assertTrue(places.size() > 1000);
+    }
+
+    /** All names on the metrics page with their labels, including those for the lines of histograms. */
+    private static Map<String, Set<String>> exported() {
+        Map<String, Set<String>> exported = new HashMap<>();
+        exported.put("up", OF_PROMETHEUS);
+        for (Metric metric : Metric.ALL) {
+            Set<String> labels = new TreeSet<>(metric.labels());
+            labels.addAll(OF_PROMETHEUS);
+            if (Set.of("gauge", "counter").contains(metric.type())) {
+                exported.put(metric.name(), labels);
+            } else {
+                exported.put(metric.name() + "_sum", labels);
+                exported.put(metric.name() + "_count", labels);
+                Set<String> withBound = new TreeSet<>(labels);
+                withBound.add("le");
+                exported.put(metric.name() + "_bucket", withBound);
+            }
+        }
+        return exported;
+    }
+
+    private static Set<String> assertAllExported(Collection<String> expressions) {
+        Map<String, Set<String>> exported = exported();
+        Set<String> asked = new TreeSet<>();
+        for (String expression : expressions) {
+            Matcher metric = METRIC.matcher(TEXT.matcher(expression).replaceAll("\"\""));
+            while (metric.find()) {
+                String name = metric.group(1);
+                asked.add(name);
+                Set<String> labels = exported.getOrDefault(name, Set.of());
+                String wanted = Optional.ofNullable(metric.group(2)).orElse("");
+                MATCHED_LABEL
+                        .matcher(wanted)
+                        .results()
+                        .map(label -> label.group(1))
+                        .forEach(label -> {
+                            assertTrue(
+                                    labels.contains(label), () -> name + " has only " + labels + ", and not " + label);
+                        });
+            }
+        }
+        Set<String> unknown = new TreeSet<>(asked);
+        unknown.removeAll(exported.keySet());
+        assertEquals(Set.of(), unknown);
+        return asked;
+    }
+
+    /** The expressions of the panels, and the queries of the variables. */
+    private static void collect(Object node, List<String> into) {
+        if (node instanceof Map<?, ?> fields) {
+            fields.forEach((key, value) -> {
+                boolean query = key.equals("expr") || key.equals("query");
+                if (query && value instanceof String text && !text.equals("prometheus")) {
+                    into.add(text);
+                } else {
+                    collect(value, into);
+                }
+            });
+        } else if (node instanceof List<?> items) {
+            items.forEach(item -> collect(item, into));
+        }
+    }
+
+    private static List<Map<String, Object>> alerts() throws IOException {
+        List<Map<String, Object>> alerts = new ArrayList<>();
+        for (Object group : list(map(read(RULES)).get("groups"))) {
+            list(map(group).get("rules")).forEach(rule -> alerts.add(map(rule)));
+        }
+        return alerts;
+    }
+
+    private static Object read(Path file) throws IOException {
+        return new Load(LoadSettings.builder().setCodePointLimit(1 << 22).build())
+                .loadFromString(Files.readString(file));
+    }
+
+    @SuppressWarnings("unchecked") // All keys of these documents are texts.
+    private static Map<String, Object> map(@Nullable Object node) {
+        return (Map<String, Object>) Objects.requireNonNull(node);
+    }
+
+    @SuppressWarnings("unchecked")
+    private static List<Object> list(@Nullable Object node) {
+        return (List<Object>) Objects.requireNonNull(node);
+    }
+
+    /** Without promtool the test is skipped, but in CI it fails. */
+    private static void promtool(String... arguments) {
+        boolean there = Stream.of(System.getenv("PATH").split(":", -1))
+                .anyMatch(place -> Files.isExecutable(Path.of(place, "promtool")));
+        assumeTrue(there || "true".equals(System.getenv("CI")), "there is no promtool; apt-get install prometheus");
+        List<String> command = new ArrayList<>(List.of("promtool"));
+        command.addAll(List.of(arguments));
+        Commands.run(command);
+    }
+}
