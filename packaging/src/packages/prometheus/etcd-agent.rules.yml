@@ -1,11 +1,11 @@
-# Alerts on the metrics of etcd-agent; see etcd-agent-metrics(7). The annotation "command" says what to run next on the
-# node in question. Load this file with "rule_files" in prometheus.yml; if your scrape job is not called etcd-agent,
-# change its name in EtcdAgentDown.
+# Alerting rules for etcd-agent; see etcd-agent-metrics(7). The "command" annotation gives the next command to run on
+# the affected node. Load this file with "rule_files" in prometheus.yml. If your scrape job is not named etcd-agent,
+# change the job name in EtcdAgentDown.
 #
-# Every agent reports on every member, so metrics of members and clusters are aggregated over the agents. Member IDs
-# differ between clusters, so one Prometheus may scrape several.
+# Every agent reports on every member, so member and cluster metrics are aggregated across agents. Member IDs differ
+# between clusters, so one Prometheus server can scrape several clusters.
 groups:
-  - name: etcd-agent-itself
+  - name: etcd-agent
     rules:
       - alert: EtcdAgentDown
         expr: up{job="etcd-agent"} == 0 or absent(up{job="etcd-agent"})
@@ -13,7 +13,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "etcd-agent {{ $labels.instance }} cannot be scraped"
-          description: "Nobody manages the member on that node; etcd itself may be healthy. Rollouts wait for that agent."
+          description: "The member on this node is unmanaged, although etcd may be healthy. Rollouts wait for this agent."
           command: "systemctl status etcd-agent; journalctl -u etcd-agent -n 50"
 
       - alert: EtcdAgentHealthStale
@@ -21,35 +21,35 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "The health report of {{ $labels.instance }} is out of date"
-          description: "The agent's last check of unit and members is too old: do not trust other alerts about that node."
+          summary: "The health report of {{ $labels.instance }} is stale"
+          description: "The agent's last health check is too old. Other alerts for this node are unreliable."
           command: "etcd-agentctl health; journalctl -u etcd-agent -n 50"
 
-      - alert: EtcdAgentMeasuresStale
-        expr: etcd_agent_measures_age_seconds > 900
+      - alert: EtcdAgentMeasurementsStale
+        expr: etcd_agent_measurement_age_seconds > 900
         for: 5m
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} has not checked disks and certificates for {{ $value | humanizeDuration }}"
-          description: "The check hangs, most likely on the file system of etcd's data."
+          description: "The check is stuck, most likely on the file system that holds etcd's data."
           command: "etcd-agentctl health --detail; df /var/lib/etcd; journalctl -u etcd-agent -n 50"
 
-      - alert: EtcdAgentLeftover
-        expr: etcd_agent_leftover{state=~"owed|away"} == 1
+      - alert: EtcdOperationIncomplete
+        expr: etcd_agent_pending_work{state=~"cleanup|unhealthy"} == 1
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: "An operation on {{ $labels.instance }} is not finished ({{ $labels.state }})"
-          description: "owed: the disruption record or the rescue timer must still be removed. away: the member is not healthy yet. The agent keeps trying, and accepts no other operation."
+          summary: "An operation on {{ $labels.instance }} is incomplete ({{ $labels.state }})"
+          description: "cleanup: the disruption record or the rescue timer has not been removed yet. unhealthy: the member has not recovered yet. The agent keeps retrying and rejects other operations."
           command: "etcd-agentctl status; etcd-agentctl diagnose"
 
-      - alert: EtcdRolloutNotUnderstood
-        expr: etcd_agent_rollout_not_understood == 1
+      - alert: EtcdRolloutUnsupported
+        expr: etcd_agent_rollout_unsupported == 1
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} ignores the rollout"
-          description: "Another version of the agent wrote it. The rollout waits for that node until its agent is upgraded."
+          summary: "{{ $labels.instance }} cannot read the current rollout"
+          description: "The rollout was written by a different agent version and waits until the agent on this node is upgraded."
           command: "etcd-agentctl rollout status; etcd-agentctl agents"
 
   - name: etcd-cluster
@@ -61,8 +61,8 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: "The etcd cluster {{ $labels.cluster_id }} has no quorum, as seen by at least one agent"
-          description: "No voter serves linearizable reads there: nothing can be written, or that node cannot reach the others."
+          summary: "At least one agent reports that etcd cluster {{ $labels.cluster_id }} has no quorum"
+          description: "No voter serves linearizable reads. Either the cluster cannot accept writes, or the reporting node is partitioned from it."
           command: "etcd-agentctl health; on a node whose etcd is down: etcd-agentctl diagnose"
 
       - alert: EtcdClusterDegraded
@@ -72,19 +72,19 @@ groups:
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: "The etcd cluster {{ $labels.cluster_id }} is degraded"
-          description: "It works, but something is wrong; no member is restarted until that is fixed."
+          summary: "etcd cluster {{ $labels.cluster_id }} is degraded"
+          description: "The cluster is serving requests, but restarts are blocked until the problem is fixed."
           command: "etcd-agentctl health"
 
       - alert: EtcdNodeUnavailable
         expr: >-
           etcd_agent_node_verdict{verdict="unavailable"} == 1
-          unless on (job, instance) etcd_agent_leftover{state="kept-down"} == 1
+          unless on (job, instance) etcd_agent_pending_work{state="maintenance"} == 1
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "The etcd member of {{ $labels.instance }} is unavailable"
-          description: "It is down, was removed, has other data, or cannot read through the quorum; it was not stopped on purpose."
+          summary: "The etcd member on {{ $labels.instance }} is unavailable"
+          description: "The member is down, was removed, has the wrong data, or fails linearizable reads. It was not stopped for maintenance."
           command: "etcd-agentctl health; etcd-agentctl diagnose"
 
       - alert: EtcdMemberUnhealthy
@@ -94,25 +94,25 @@ groups:
         for: 3m
         labels: { severity: warning }
         annotations:
-          summary: "The etcd member {{ $labels.member }} ({{ $labels.member_id }}) is not healthy, as seen by at least one agent"
-          description: "It does not answer there, or fails linearizable reads, and is not down on purpose. The cluster tolerates one failure less."
+          summary: "At least one agent reports etcd member {{ $labels.member }} ({{ $labels.member_id }}) as unhealthy"
+          description: "The member is unreachable or fails linearizable reads, and is not under maintenance. The cluster's fault tolerance is reduced."
           command: "etcd-agentctl members; on its node: etcd-agentctl diagnose"
 
       - alert: EtcdMemberRolledBack
         expr: max by (member, member_id) (etcd_agent_member_rolled_back) == 1
         labels: { severity: critical }
         annotations:
-          summary: "The etcd member {{ $labels.member }} ({{ $labels.member_id }}) has older data than before"
-          description: "Acknowledged writes may be missing from its copy, and it may have voted twice. The alert stays until it is replaced, or the restore is accepted."
+          summary: "etcd member {{ $labels.member }} ({{ $labels.member_id }}) was rolled back"
+          description: "The member may be missing acknowledged writes and may have voted twice. The alert fires until the member is replaced or the rollback is accepted."
           command: "on its node: etcd-agentctl diagnose; etcd-agentctl stop; etcd-agentctl recover --dry-run"
 
-      - alert: EtcdTwoClusters
+      - alert: EtcdSplitBrain
         expr: etcd_agent_check_state{check="other-cluster",state="critical"} == 1
         for: 2m
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} and its peers serve two etcd clusters"
-          description: "A member was restored on its own, the cluster was rebuilt twice, or its old quorum came back. Writes to the one that goes will be lost."
+          description: "A single member was restored, the cluster was rebuilt twice, or the old quorum returned. Writes to the cluster that is discarded will be lost."
           command: "etcd-agentctl health"
 
       - alert: EtcdMemberRaftLag
@@ -122,8 +122,8 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "The etcd member {{ $labels.member }} ({{ $labels.member_id }}) is {{ $value }} entries behind"
-          description: "Its disk or its CPU cannot keep up. At 5000 etcd rejects requests there; no other member is stopped meanwhile."
+          summary: "etcd member {{ $labels.member }} ({{ $labels.member_id }}) is {{ $value }} entries behind"
+          description: "The member's disk or CPU cannot keep up, which blocks restarts of other members. At 5000 entries, the member rejects requests."
           command: "etcd-agentctl members; on its node: etcd-agentctl health --detail"
 
       - alert: EtcdAlarm
@@ -131,8 +131,8 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: "etcd raised the alarm {{ $labels.alarm }} at {{ $labels.member }} ({{ $labels.member_id }})"
-          description: "NOSPACE: the whole cluster rejects writes until the alarm is cleared. CORRUPT: the copies of the data differ."
+          summary: "etcd member {{ $labels.member }} ({{ $labels.member_id }}) raised the {{ $labels.alarm }} alarm"
+          description: "NOSPACE: the cluster rejects writes until the alarm is cleared. CORRUPT: the members' data is inconsistent."
           command: "etcd-agentctl alarms"
 
       - alert: EtcdCheckWarning
@@ -143,65 +143,65 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }}: the check {{ $labels.check }} is beyond its threshold"
-          description: "This check has no alert of its own. The agent says what it found, why that matters and what to do."
+          summary: "Check {{ $labels.check }} on {{ $labels.instance }} has crossed its threshold"
+          description: "This check has no dedicated alert. The detailed health report shows the finding and the remedy."
           command: "etcd-agentctl health --detail"
 
   - name: etcd-space
     rules:
-      - alert: EtcdQuotaNear
+      - alert: EtcdQuotaUsageHigh
         expr: >-
           (etcd_agent_member_db_size_bytes and on (job, instance, member_id) etcd_agent_node_info)
           / on (job, instance) group_left () (etcd_agent_quota_bytes > 0) > 0.8
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "The backend file of {{ $labels.member }} ({{ $labels.member_id }}) uses {{ $value | humanizePercentage }} of its quota"
-          description: "At the quota etcd raises the alarm NOSPACE, and the whole cluster rejects writes until somebody clears it."
+          summary: "The database of {{ $labels.member }} ({{ $labels.member_id }}) uses {{ $value | humanizePercentage }} of its quota"
+          description: "At the quota, etcd raises the NOSPACE alarm and the cluster rejects writes until the alarm is cleared."
           command: "etcd-agentctl tables; etcd-agentctl defragment --cluster"
 
-      - alert: EtcdQuotaNearlyReached
+      - alert: EtcdQuotaUsageCritical
         expr: >-
           (etcd_agent_member_db_size_bytes and on (job, instance, member_id) etcd_agent_node_info)
           / on (job, instance) group_left () (etcd_agent_quota_bytes > 0) > 0.95
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: "The backend file of {{ $labels.member }} ({{ $labels.member_id }}) uses {{ $value | humanizePercentage }} of its quota"
-          description: "At the quota etcd raises the alarm NOSPACE, and the whole cluster rejects writes until somebody clears it."
+          summary: "The database of {{ $labels.member }} ({{ $labels.member_id }}) uses {{ $value | humanizePercentage }} of its quota"
+          description: "At the quota, etcd raises the NOSPACE alarm and the cluster rejects writes until the alarm is cleared."
           command: "etcd-agentctl tables; etcd-agentctl defragment --cluster"
 
-      - alert: EtcdFragmentation
+      - alert: EtcdFragmentationHigh
         expr: >-
           max by (member, member_id)
           (1 - etcd_agent_member_db_size_in_use_bytes / (etcd_agent_member_db_size_bytes > 104857600)) > 0.5
         for: 30m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $value | humanizePercentage }} of the backend file of {{ $labels.member }} ({{ $labels.member_id }}) are free pages"
-          description: "They count against the quota, and are part of every snapshot."
+          summary: "The database of {{ $labels.member }} ({{ $labels.member_id }}) is {{ $value | humanizePercentage }} fragmented"
+          description: "Free pages count against the quota and are included in every snapshot."
           command: "etcd-agentctl defragment --cluster"
 
-      - alert: EtcdCertificateExpires
+      - alert: EtcdCertificateExpiring
         expr: etcd_agent_certificate_expiry_timestamp_seconds - time() < 21 * 86400
         for: 10m
         labels: { severity: warning }
         annotations:
           summary: "The certificate {{ $labels.path }} on {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
-          description: "After that, members and clients can no longer connect. etcd and the agent reload a renewed certificate; a new CA needs a rolling restart."
+          description: "Members and clients cannot connect once it expires. etcd and the agent reload renewed certificates, but a new CA requires a rolling restart."
           command: "etcd-agentctl health --detail; openssl x509 -noout -enddate -in FILE"
 
-      - alert: EtcdCertificateExpiresSoon
+      - alert: EtcdCertificateExpiryImminent
         expr: etcd_agent_certificate_expiry_timestamp_seconds - time() < 7 * 86400
         for: 10m
         labels: { severity: critical }
         annotations:
           summary: "The certificate {{ $labels.path }} on {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
-          description: "After that, members and clients can no longer connect. etcd and the agent reload a renewed certificate; a new CA needs a rolling restart."
+          description: "Members and clients cannot connect once it expires. etcd and the agent reload renewed certificates, but a new CA requires a rolling restart."
           command: "etcd-agentctl health --detail; openssl x509 -noout -enddate -in FILE"
 
-      # etcd's documentation asks for a 99th percentile below 10 ms, which the agent's own check goes by. Here it is what
-      # makes heartbeats late.
+      # etcd recommends a p99 below 10 ms, which is the threshold of the agent's own check. This alert fires at the
+      # latency that delays heartbeats.
       - alert: EtcdFsyncSlow
         expr: >-
           histogram_quantile(0.99,
@@ -209,11 +209,11 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "etcd's log on {{ $labels.instance }} takes {{ $value | humanizeDuration }} to reach the disk (99th percentile)"
-          description: "No write is acknowledged before a quorum has it on disk; a slow leader loses its leadership."
+          summary: "WAL fsync p99 on {{ $labels.instance }} is {{ $value | humanizeDuration }}"
+          description: "Writes are acknowledged only after a quorum has synced them. A slow disk can also cause leader elections."
           command: "etcd-agentctl health --detail; iostat -x 1 10"
 
-      # As etcd's own rules have it.
+      # Same threshold as etcd's upstream alerting rules.
       - alert: EtcdCommitSlow
         expr: >-
           histogram_quantile(0.99,
@@ -221,13 +221,13 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "Commits to the backend file on {{ $labels.instance }} take {{ $value | humanizeDuration }} (99th percentile)"
-          description: "Reads and writes wait for a running commit."
+          summary: "Backend commit p99 on {{ $labels.instance }} is {{ $value | humanizeDuration }}"
+          description: "Slow commits delay reads and writes."
           command: "etcd-agentctl health --detail; iostat -x 1 10"
 
   - name: etcd-backups
     rules:
-      - alert: EtcdBackupOld
+      - alert: EtcdBackupTooOld
         expr: >-
           max by (cluster_id)
           (etcd_agent_backup_age_seconds / etcd_agent_backup_interval_seconds
@@ -235,8 +235,8 @@ groups:
         for: 5m
         labels: { severity: critical }
         annotations:
-          summary: "The newest backup of the etcd cluster {{ $labels.cluster_id }} is {{ $value | humanize }} intervals old"
-          description: "If the disks of a quorum are lost, everything written since then is lost."
+          summary: "The latest backup of etcd cluster {{ $labels.cluster_id }} is {{ $value | humanize }} backup intervals old"
+          description: "If a majority of the disks fail, all writes since that backup are lost."
           command: "etcd-agentctl backup list; journalctl -u etcd-agent -g backup; etcd-agentctl backup now"
 
       - alert: EtcdBackupFailing
@@ -244,8 +244,8 @@ groups:
         for: 30m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} cannot make backups of etcd, or cannot copy them to another place"
-          description: "Other nodes may still make them. The agent says what is wrong: a full disk, a damaged snapshot, an executable in backup.d that fails, or a backup that could not be restored in the weekly rehearsal."
+          summary: "etcd backups are failing on {{ $labels.instance }}"
+          description: "Possible causes: a full disk, a corrupt snapshot, a failing hook in backup.d, or a failed restore rehearsal. Other nodes may still create backups."
           command: "etcd-agentctl backup list"
 
   - name: etcd-operations
@@ -254,8 +254,8 @@ groups:
         expr: sum by (job, instance, kind) (increase(etcd_agent_operations_total{outcome="failed"}[15m])) > 0
         labels: { severity: warning }
         annotations:
-          summary: "A {{ $labels.kind }} on {{ $labels.instance }} failed"
-          description: "Its message says what is left to do."
+          summary: "A {{ $labels.kind }} operation failed on {{ $labels.instance }}"
+          description: "The operation's result shows the next steps."
           command: "etcd-agentctl operations; etcd-agentctl status"
 
       - alert: EtcdRolloutPaused
@@ -265,40 +265,40 @@ groups:
         for: 30m
         labels: { severity: warning }
         annotations:
-          summary: "The rollout of the etcd cluster {{ $labels.cluster_id }} is paused"
-          description: "A member failed, or somebody paused it. No further member is stopped, and no other rollout can start."
+          summary: "The rollout of etcd cluster {{ $labels.cluster_id }} is paused"
+          description: "A member failed, or an operator paused the rollout. No more members are stopped, and no other rollout can start."
           command: "etcd-agentctl rollout status; then etcd-agentctl rollout resume or abort"
 
-      - alert: EtcdMemberKeptDown
+      - alert: EtcdMaintenanceTooLong
         expr: >-
           time() - min by (member, member_id) (etcd_agent_disruption_start_timestamp_seconds{kind="stop"}) > 4 * 3600
         labels: { severity: warning }
         annotations:
-          summary: "The etcd member {{ $labels.member }} ({{ $labels.member_id }}) has been kept down on purpose for {{ $value | humanizeDuration }}"
-          description: "Somebody stopped it and has not started it again. Until then the cluster tolerates one failure less, and no other member is restarted."
+          summary: "etcd member {{ $labels.member }} ({{ $labels.member_id }}) has been stopped for maintenance for {{ $value | humanizeDuration }}"
+          description: "Until the member is started, the cluster's fault tolerance is reduced and other restarts are blocked."
           command: "etcd-agentctl lock; on its node: etcd-agentctl start"
 
-      - alert: EtcdDisruptionLong
+      - alert: EtcdDisruptionTooLong
         expr: >-
           time() - min by (member, member_id, kind) (etcd_agent_disruption_start_timestamp_seconds{kind!="stop"}) > 1800
         labels: { severity: warning }
         annotations:
-          summary: "A {{ $labels.kind }} of the etcd member {{ $labels.member }} ({{ $labels.member_id }}) has been running for {{ $value | humanizeDuration }}"
-          description: "Its disruption record still exists, so no other member is stopped. Its agent may be gone, or the member does not become healthy."
+          summary: "A {{ $labels.kind }} of etcd member {{ $labels.member }} ({{ $labels.member_id }}) has been running for {{ $value | humanizeDuration }}"
+          description: "The disruption record blocks other restarts. The member's agent may be down, or the member may not have recovered."
           command: "etcd-agentctl lock; on its node: etcd-agentctl status; etcd-agentctl diagnose"
 
-      - alert: EtcdLockHeldLong
+      - alert: EtcdLockHeldTooLong
         expr: etcd_agent_lock_held_seconds > 1800
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} has held the restart lock for {{ $value | humanizeDuration }}"
-          description: "All other restarts wait for it."
+          description: "All other restarts are blocked."
           command: "etcd-agentctl lock; etcd-agentctl operations"
 
-      - alert: EtcdLockAwaitedLong
+      - alert: EtcdLockWaitTooLong
         expr: etcd_agent_lock_waiting_seconds > 3600
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} has waited for the restart lock for {{ $value | humanizeDuration }}"
-          description: "Another agent holds it, or somebody with etcdctl lock."
+          description: "The lock is held by another agent or by etcdctl lock."
           command: "etcd-agentctl lock; to cancel the operation: etcd-agentctl cancel ID"

@@ -1,11 +1,10 @@
-# A part of prometheus.yml for you to adapt, with which Prometheus scrapes the agents of one cluster. See
-# etcd-agent-metrics(7).
+# Example Prometheus configuration for scraping the agents of one cluster. See etcd-agent-metrics(7).
 rule_files:
   - /usr/share/etcd-agent/prometheus/etcd-agent.rules.yml
 
 scrape_configs:
-  # From another host, through the TLS listener (ETCD_AGENT_LISTEN). Prometheus needs a certificate with a name that is
-  # in ETCD_AGENT_REMOTE_OBSERVE on each node, such as cn:prometheus. With this role it can only read.
+  # Remote scraping through the TLS listener (ETCD_AGENT_LISTEN). Prometheus needs a client certificate whose name is
+  # listed in ETCD_AGENT_REMOTE_OBSERVE on each node, such as cn:prometheus. This role is read-only.
   - job_name: etcd-agent
     scheme: https
     tls_config:
@@ -16,7 +15,7 @@ scrape_configs:
     static_configs:
       - targets: ["node1.example.org:2390", "node2.example.org:2390", "node3.example.org:2390"]
 
-  # Or from a Prometheus on each node, perhaps in agent mode, with ETCD_AGENT_METRICS_LISTEN=127.0.0.1:2391 there.
+  # Alternatively, run Prometheus on each node (agent mode works) and set ETCD_AGENT_METRICS_LISTEN=127.0.0.1:2391.
   #- job_name: etcd-agent
   #  static_configs:
   #    - targets: ["127.0.0.1:2391"]

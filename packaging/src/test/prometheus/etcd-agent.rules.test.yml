@@ -1,8 +1,8 @@
-# Each alert in a case in which it fires, as Prometheus has it in ALERTS, and in one in which it does not.
+# Every alert has at least one firing and one non-firing case, checked against the ALERTS series.
 rule_files: [../../packages/prometheus/etcd-agent.rules.yml]
 evaluation_interval: 1m
 tests:
-  - name: 'EtcdAgentDown: a scrape fails for longer than a restart of the agent'
+  - name: 'EtcdAgentDown: scrapes fail for longer than an agent restart takes'
     interval: 1m
     input_series:
       - series: 'up{job="etcd-agent",instance="n1"}'
@@ -13,7 +13,7 @@ tests:
         exp_samples:
           - labels: 'ALERTS{alertname="EtcdAgentDown",alertstate="firing",instance="n1",job="etcd-agent",severity="warning"}'
             value: 1
-  - name: 'EtcdAgentDown: nothing is scraped at all'
+  - name: 'EtcdAgentDown: no targets'
     interval: 1m
     input_series:
       - series: 'up{job="other",instance="n1"}'
@@ -24,7 +24,7 @@ tests:
         exp_samples:
           - labels: 'ALERTS{alertname="EtcdAgentDown",alertstate="firing",job="etcd-agent",severity="warning"}'
             value: 1
-  - name: 'EtcdAgentDown: an agent was restarted'
+  - name: 'EtcdAgentDown: agent restart'
     interval: 1m
     input_series:
       - series: 'up{job="etcd-agent",instance="n1"}'
@@ -33,7 +33,7 @@ tests:
       - expr: 'ALERTS{alertname="EtcdAgentDown",alertstate="firing"}'
         eval_time: 8m
         exp_samples: []
-  - name: 'EtcdAgentHealthStale: the loop hangs'
+  - name: 'EtcdAgentHealthStale: health check is stuck'
     interval: 1m
     input_series:
       - series: 'etcd_agent_health_stale{job="etcd-agent",instance="n1"}'
@@ -46,7 +46,7 @@ tests:
         exp_samples:
           - labels: 'ALERTS{alertname="EtcdAgentHealthStale",alertstate="firing",instance="n1",job="etcd-agent",severity="warning"}'
             value: 1
-  - name: 'EtcdAgentHealthStale: the member list has no quorum behind it'
+  - name: 'EtcdAgentHealthStale: agent reports a stale check'
     interval: 1m
     input_series:
       - series: 'etcd_agent_health_stale{job="etcd-agent",instance="n1"}'
@@ -59,7 +59,7 @@ tests:
         exp_samples:
           - labels: 'ALERTS{alertname="EtcdAgentHealthStale",alertstate="firing",instance="n1",job="etcd-agent",severity="warning"}'
             value: 1
-  - name: 'EtcdAgentHealthStale: looks are on time'
+  - name: 'EtcdAgentHealthStale: recent check'
     interval: 1m
     input_series:
       - series: 'etcd_agent_health_stale{job="etcd-agent",instance="n1"}'
@@ -70,69 +70,69 @@ tests:
       - expr: 'ALERTS{alertname="EtcdAgentHealthStale",alertstate="firing"}'
         eval_time: 30m
         exp_samples: []
-  - name: 'EtcdAgentMeasuresStale: the disk hangs'
+  - name: 'EtcdAgentMeasurementsStale: disk hangs'
     interval: 1m
     input_series:
-      - series: 'etcd_agent_measures_age_seconds{job="etcd-agent",instance="n1"}'
+      - series: 'etcd_agent_measurement_age_seconds{job="etcd-agent",instance="n1"}'
         values: '0+60x60'
     promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdAgentMeasuresStale",alertstate="firing"}'
+      - expr: 'ALERTS{alertname="EtcdAgentMeasurementsStale",alertstate="firing"}'
         eval_time: 25m
         exp_samples:
-          - labels: 'ALERTS{alertname="EtcdAgentMeasuresStale",alertstate="firing",instance="n1",job="etcd-agent",severity="warning"}'
+          - labels: 'ALERTS{alertname="EtcdAgentMeasurementsStale",alertstate="firing",instance="n1",job="etcd-agent",severity="warning"}'
             value: 1
-  - name: 'EtcdAgentMeasuresStale: looks are on time'
+  - name: 'EtcdAgentMeasurementsStale: recent measurement'
     interval: 1m
     input_series:
-      - series: 'etcd_agent_measures_age_seconds{job="etcd-agent",instance="n1"}'
+      - series: 'etcd_agent_measurement_age_seconds{job="etcd-agent",instance="n1"}'
         values: '30x300'
     promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdAgentMeasuresStale",alertstate="firing"}'
+      - expr: 'ALERTS{alertname="EtcdAgentMeasurementsStale",alertstate="firing"}'
         eval_time: 30m
         exp_samples: []
-  - name: 'EtcdAgentLeftover: etcd was started and is not back'
+  - name: 'EtcdOperationIncomplete: member has not recovered'
     interval: 1m
     input_series:
-      - series: 'etcd_agent_leftover{job="etcd-agent",instance="n1",state="away"}'
+      - series: 'etcd_agent_pending_work{job="etcd-agent",instance="n1",state="unhealthy"}'
         values: '1x300'
     promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdAgentLeftover",alertstate="firing"}'
+      - expr: 'ALERTS{alertname="EtcdOperationIncomplete",alertstate="firing"}'
         eval_time: 16m
         exp_samples:
-          - labels: 'ALERTS{alertname="EtcdAgentLeftover",alertstate="firing",instance="n1",job="etcd-agent",state="away",severity="warning"}'
+          - labels: 'ALERTS{alertname="EtcdOperationIncomplete",alertstate="firing",instance="n1",job="etcd-agent",state="unhealthy",severity="warning"}'
             value: 1
-  - name: 'EtcdAgentLeftover: what was left is put right within minutes, and a stop is to last'
+  - name: 'EtcdOperationIncomplete: short cleanup and maintenance stop'
     interval: 1m
     input_series:
-      - series: 'etcd_agent_leftover{job="etcd-agent",instance="n1",state="owed"}'
+      - series: 'etcd_agent_pending_work{job="etcd-agent",instance="n1",state="cleanup"}'
         values: '1x10 0x300'
-      - series: 'etcd_agent_leftover{job="etcd-agent",instance="n1",state="kept-down"}'
+      - series: 'etcd_agent_pending_work{job="etcd-agent",instance="n1",state="maintenance"}'
         values: '1x300'
     promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdAgentLeftover",alertstate="firing"}'
+      - expr: 'ALERTS{alertname="EtcdOperationIncomplete",alertstate="firing"}'
         eval_time: 30m
         exp_samples: []
-  - name: 'EtcdRolloutNotUnderstood: one agent is older'
+  - name: 'EtcdRolloutUnsupported: one agent is outdated'
     interval: 1m
     input_series:
-      - series: 'etcd_agent_rollout_not_understood{job="etcd-agent",instance="n1"}'
+      - series: 'etcd_agent_rollout_unsupported{job="etcd-agent",instance="n1"}'
         values: '1x300'
     promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdRolloutNotUnderstood",alertstate="firing"}'
+      - expr: 'ALERTS{alertname="EtcdRolloutUnsupported",alertstate="firing"}'
         eval_time: 6m
         exp_samples:
-          - labels: 'ALERTS{alertname="EtcdRolloutNotUnderstood",alertstate="firing",instance="n1",job="etcd-agent",severity="warning"}'
+          - labels: 'ALERTS{alertname="EtcdRolloutUnsupported",alertstate="firing",instance="n1",job="etcd-agent",severity="warning"}'
             value: 1
-  - name: 'EtcdRolloutNotUnderstood: all understand each other'
+  - name: 'EtcdRolloutUnsupported: all agents are up to date'
     interval: 1m
     input_series:
-      - series: 'etcd_agent_rollout_not_understood{job="etcd-agent",instance="n1"}'
+      - series: 'etcd_agent_rollout_unsupported{job="etcd-agent",instance="n1"}'
         values: '0x300'
     promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdRolloutNotUnderstood",alertstate="firing"}'
+      - expr: 'ALERTS{alertname="EtcdRolloutUnsupported",alertstate="firing"}'
         eval_time: 30m
         exp_samples: []
-  - name: 'EtcdNoQuorum: one of two agents sees none'
+  - name: 'EtcdNoQuorum: one of two agents reports no quorum'
     interval: 1m
     input_series:
       - series: 'etcd_agent_node_info{job="etcd-agent",instance="n1",cluster_id="c1",member="etcd-1",member_id="1a"}'
@@ -149,7 +149,7 @@ tests:
         exp_samples:
           - labels: 'ALERTS{alertname="EtcdNoQuorum",alertstate="firing",cluster_id="c1",severity="critical"}'
             value: 1
-  - name: 'EtcdNoQuorum: all see one'
+  - name: 'EtcdNoQuorum: all agents report a quorum'
     interval: 1m
     input_series:
       - series: 'etcd_agent_node_info{job="etcd-agent",instance="n1",cluster_id="c1",member="etcd-1",member_id="1a"}'
@@ -164,7 +164,7 @@ tests:
       - expr: 'ALERTS{alertname="EtcdNoQuorum",alertstate="firing"}'
         eval_time: 30m
         exp_samples: []
-  - name: 'EtcdClusterDegraded: for longer than a restart takes'
+  - name: 'EtcdClusterDegraded: degraded for longer than a restart takes'
     interval: 1m
     input_series:
       - series: 'etcd_agent_node_info{job="etcd-agent",instance="n1",cluster_id="c1",member="etcd-1",member_id="1a"}'
@@ -179,7 +179,7 @@ tests:
         exp_samples:
           - labels: 'ALERTS{alertname="EtcdClusterDegraded",alertstate="firing",cluster_id="c1",severity="warning"}'
             value: 1
-  - name: 'EtcdClusterDegraded: while one member is restarted'
+  - name: 'EtcdClusterDegraded: degraded during a restart'
     interval: 1m
     input_series:
       - series: 'etcd_agent_node_info{job="etcd-agent",instance="n1",cluster_id="c1",member="etcd-1",member_id="1a"}'
@@ -192,12 +192,12 @@ tests:
       - expr: 'ALERTS{alertname="EtcdClusterDegraded",alertstate="firing"}'
         eval_time: 20m
         exp_samples: []
-  - name: 'EtcdNodeUnavailable: the member is down'
+  - name: 'EtcdNodeUnavailable: member is down'
     interval: 1m
     input_series:
       - series: 'etcd_agent_node_verdict{job="etcd-agent",instance="n1",verdict="unavailable"}'
         values: '1x300'
-      - series: 'etcd_agent_leftover{job="etcd-agent",instance="n1",state="kept-down"}'
+      - series: 'etcd_agent_pending_work{job="etcd-agent",instance="n1",state="maintenance"}'
         values: '0x300'
     promql_expr_test:
       - expr: 'ALERTS{alertname="EtcdNodeUnavailable",alertstate="firing"}'
@@ -205,18 +205,18 @@ tests:
         exp_samples:
           - labels: 'ALERTS{alertname="EtcdNodeUnavailable",alertstate="firing",instance="n1",job="etcd-agent",verdict="unavailable",severity="warning"}'
             value: 1
-  - name: 'EtcdNodeUnavailable: the member is kept down on purpose'
+  - name: 'EtcdNodeUnavailable: member is stopped for maintenance'
     interval: 1m
     input_series:
       - series: 'etcd_agent_node_verdict{job="etcd-agent",instance="n1",verdict="unavailable"}'
         values: '1x300'
-      - series: 'etcd_agent_leftover{job="etcd-agent",instance="n1",state="kept-down"}'
+      - series: 'etcd_agent_pending_work{job="etcd-agent",instance="n1",state="maintenance"}'
         values: '1x300'
     promql_expr_test:
       - expr: 'ALERTS{alertname="EtcdNodeUnavailable",alertstate="firing"}'
         eval_time: 30m
         exp_samples: []
-  - name: 'EtcdMemberUnhealthy: one of two agents sees it so'
+  - name: 'EtcdMemberUnhealthy: one of two agents reports it'
     interval: 1m
     input_series:
       - series: 'etcd_agent_member_verdict{job="etcd-agent",instance="n1",member="etcd-3",member_id="3c",verdict="healthy"}'
@@ -229,7 +229,7 @@ tests:
         exp_samples:
           - labels: 'ALERTS{alertname="EtcdMemberUnhealthy",alertstate="firing",member="etcd-3",member_id="3c",severity="warning"}'
             value: 1
-  - name: 'EtcdMemberUnhealthy: it is down on purpose'
+  - name: 'EtcdMemberUnhealthy: member is under maintenance'
     interval: 1m
     input_series:
       - series: 'etcd_agent_member_verdict{job="etcd-agent",instance="n1",member="etcd-3",member_id="3c",verdict="healthy"}'
@@ -240,7 +240,7 @@ tests:
       - expr: 'ALERTS{alertname="EtcdMemberUnhealthy",alertstate="firing"}'
         eval_time: 30m
         exp_samples: []
-  - name: 'EtcdMemberUnhealthy: all are well'
+  - name: 'EtcdMemberUnhealthy: all members are healthy'
     interval: 1m
     input_series:
       - series: 'etcd_agent_member_verdict{job="etcd-agent",instance="n1",member="etcd-3",member_id="3c",verdict="healthy"}'
@@ -251,7 +251,7 @@ tests:
       - expr: 'ALERTS{alertname="EtcdMemberUnhealthy",alertstate="firing"}'
         eval_time: 30m
         exp_samples: []
-  - name: 'EtcdMemberRolledBack: at once, and once for all agents'
+  - name: 'EtcdMemberRolledBack: fires immediately, once for all agents'
     interval: 1m
     input_series:
       - series: 'etcd_agent_member_rolled_back{job="etcd-agent",instance="n1",member="etcd-3",member_id="3c"}'
@@ -264,7 +264,7 @@ tests:
         exp_samples:
           - labels: 'ALERTS{alertname="EtcdMemberRolledBack",alertstate="firing",member="etcd-3",member_id="3c",severity="critical"}'
             value: 1
-  - name: 'EtcdMemberRolledBack: no disk went back'
+  - name: 'EtcdMemberRolledBack: no rollback'
     interval: 1m
     input_series:
       - series: 'etcd_agent_member_rolled_back{job="etcd-agent",instance="n1",member="etcd-3",member_id="3c"}'
@@ -273,18 +273,18 @@ tests:
       - expr: 'ALERTS{alertname="EtcdMemberRolledBack",alertstate="firing"}'
         eval_time: 30m
         exp_samples: []
-  - name: 'EtcdTwoClusters: both are served'
+  - name: 'EtcdSplitBrain: both clusters are serving'
     interval: 1m
     input_series:
       - series: 'etcd_agent_check_state{job="etcd-agent",instance="n1",check="other-cluster",state="critical"}'
         values: '1x300'
     promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdTwoClusters",alertstate="firing"}'
+      - expr: 'ALERTS{alertname="EtcdSplitBrain",alertstate="firing"}'
         eval_time: 3m
         exp_samples:
-          - labels: 'ALERTS{alertname="EtcdTwoClusters",alertstate="firing",check="other-cluster",instance="n1",job="etcd-agent",severity="critical",state="critical"}'
+          - labels: 'ALERTS{alertname="EtcdSplitBrain",alertstate="firing",check="other-cluster",instance="n1",job="etcd-agent",severity="critical",state="critical"}'
             value: 1
-  - name: 'EtcdTwoClusters: a member without a quorum has not joined the new one yet'
+  - name: 'EtcdSplitBrain: member without a quorum has not joined the rebuilt cluster'
     interval: 1m
     input_series:
       - series: 'etcd_agent_check_state{job="etcd-agent",instance="n1",check="other-cluster",state="critical"}'
@@ -292,10 +292,10 @@ tests:
       - series: 'etcd_agent_check_state{job="etcd-agent",instance="n1",check="other-cluster",state="warning"}'
         values: '1x300'
     promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdTwoClusters",alertstate="firing"}'
+      - expr: 'ALERTS{alertname="EtcdSplitBrain",alertstate="firing"}'
         eval_time: 30m
         exp_samples: []
-  - name: 'EtcdMemberRaftLag: it does not keep up'
+  - name: 'EtcdMemberRaftLag: persistent lag'
     interval: 1m
     input_series:
       - series: 'etcd_agent_member_raft_lag_entries{job="etcd-agent",instance="n1",member="etcd-3",member_id="3c"}'
@@ -306,7 +306,7 @@ tests:
         exp_samples:
           - labels: 'ALERTS{alertname="EtcdMemberRaftLag",alertstate="firing",member="etcd-3",member_id="3c",severity="warning"}'
             value: 1
-  - name: 'EtcdMemberRaftLag: it catches up again, or is being restarted'
+  - name: 'EtcdMemberRaftLag: member catches up or is restarting'
     interval: 1m
     input_series:
       - series: 'etcd_agent_member_raft_lag_entries{job="etcd-agent",instance="n1",member="etcd-3",member_id="3c"}'
@@ -319,7 +319,7 @@ tests:
       - expr: 'ALERTS{alertname="EtcdMemberRaftLag",alertstate="firing"}'
         eval_time: 30m
         exp_samples: []
-  - name: 'EtcdAlarm: there is one'
+  - name: 'EtcdAlarm: active alarm'
     interval: 1m
     input_series:
       - series: 'etcd_agent_alarm{job="etcd-agent",instance="n1",member="etcd-3",member_id="3c",alarm="NOSPACE"}'
@@ -332,7 +332,7 @@ tests:
         exp_samples:
           - labels: 'ALERTS{alertname="EtcdAlarm",alertstate="firing",alarm="NOSPACE",member="etcd-3",member_id="3c",severity="critical"}'
             value: 1
-  - name: 'EtcdAlarm: there is none any more'
+  - name: 'EtcdAlarm: cleared alarm'
     interval: 1m
     input_series:
       - series: 'etcd_agent_alarm{job="etcd-agent",instance="n1",member="etcd-3",member_id="3c",alarm="NOSPACE"}'
@@ -341,7 +341,7 @@ tests:
       - expr: 'ALERTS{alertname="EtcdAlarm",alertstate="firing"}'
         eval_time: 30m
         exp_samples: []
-  - name: 'EtcdCheckWarning: a disk fills up'
+  - name: 'EtcdCheckWarning: disk fills up'
     interval: 1m
     input_series:
       - series: 'etcd_agent_check_state{job="etcd-agent",instance="n1",check="disk-free",state="warning"}'
@@ -354,7 +354,7 @@ tests:
         exp_samples:
           - labels: 'ALERTS{alertname="EtcdCheckWarning",alertstate="firing",check="disk-free",instance="n1",job="etcd-agent",severity="warning"}'
             value: 1
-  - name: 'EtcdCheckWarning: it goes from one to the other meanwhile'
+  - name: 'EtcdCheckWarning: state changes between warning and critical'
     interval: 1m
     input_series:
       - series: 'etcd_agent_check_state{job="etcd-agent",instance="n1",check="disk-free",state="warning"}'
@@ -367,7 +367,7 @@ tests:
         exp_samples:
           - labels: 'ALERTS{alertname="EtcdCheckWarning",alertstate="firing",check="disk-free",instance="n1",job="etcd-agent",severity="warning"}'
             value: 1
-  - name: 'EtcdCheckWarning: others have an alert of their own, and not to know is none'
+  - name: 'EtcdCheckWarning: check with a dedicated alert, or unknown state'
     interval: 1m
     input_series:
       - series: 'etcd_agent_check_state{job="etcd-agent",instance="n1",check="quota-use",state="warning"}'
@@ -380,7 +380,7 @@ tests:
       - expr: 'ALERTS{alertname="EtcdCheckWarning",alertstate="firing"}'
         eval_time: 30m
         exp_samples: []
-  - name: 'EtcdQuotaNear: of the own member, whose quota is known'
+  - name: 'EtcdQuotaUsageHigh: local member is above 80%'
     interval: 1m
     input_series:
       - series: 'etcd_agent_node_info{job="etcd-agent",instance="n1",cluster_id="c1",member="etcd-1",member_id="1a"}'
@@ -392,12 +392,12 @@ tests:
       - series: 'etcd_agent_member_db_size_bytes{job="etcd-agent",instance="n1",member="etcd-2",member_id="2b"}'
         values: '990x300'
     promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdQuotaNear",alertstate="firing"}'
+      - expr: 'ALERTS{alertname="EtcdQuotaUsageHigh",alertstate="firing"}'
         eval_time: 11m
         exp_samples:
-          - labels: 'ALERTS{alertname="EtcdQuotaNear",alertstate="firing",instance="n1",job="etcd-agent",member="etcd-1",member_id="1a",severity="warning"}'
+          - labels: 'ALERTS{alertname="EtcdQuotaUsageHigh",alertstate="firing",instance="n1",job="etcd-agent",member="etcd-1",member_id="1a",severity="warning"}'
             value: 1
-  - name: 'EtcdQuotaNear: there is room'
+  - name: 'EtcdQuotaUsageHigh: below the threshold'
     interval: 1m
     input_series:
       - series: 'etcd_agent_node_info{job="etcd-agent",instance="n1",cluster_id="c1",member="etcd-1",member_id="1a"}'
@@ -409,10 +409,10 @@ tests:
       - series: 'etcd_agent_member_db_size_bytes{job="etcd-agent",instance="n1",member="etcd-2",member_id="2b"}'
         values: '990x300'
     promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdQuotaNear",alertstate="firing"}'
+      - expr: 'ALERTS{alertname="EtcdQuotaUsageHigh",alertstate="firing"}'
         eval_time: 30m
         exp_samples: []
-  - name: 'EtcdQuotaNear: there is no quota'
+  - name: 'EtcdQuotaUsageHigh: no quota'
     interval: 1m
     input_series:
       - series: 'etcd_agent_node_info{job="etcd-agent",instance="n1",cluster_id="c1",member="etcd-1",member_id="1a"}'
@@ -422,10 +422,10 @@ tests:
       - series: 'etcd_agent_member_db_size_bytes{job="etcd-agent",instance="n1",member="etcd-1",member_id="1a"}'
         values: '801x300'
     promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdQuotaNear",alertstate="firing"}'
+      - expr: 'ALERTS{alertname="EtcdQuotaUsageHigh",alertstate="firing"}'
         eval_time: 30m
         exp_samples: []
-  - name: 'EtcdQuotaNearlyReached: of the own member, whose quota is known'
+  - name: 'EtcdQuotaUsageCritical: local member is above 95%'
     interval: 1m
     input_series:
       - series: 'etcd_agent_node_info{job="etcd-agent",instance="n1",cluster_id="c1",member="etcd-1",member_id="1a"}'
@@ -437,12 +437,12 @@ tests:
       - series: 'etcd_agent_member_db_size_bytes{job="etcd-agent",instance="n1",member="etcd-2",member_id="2b"}'
         values: '990x300'
     promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdQuotaNearlyReached",alertstate="firing"}'
+      - expr: 'ALERTS{alertname="EtcdQuotaUsageCritical",alertstate="firing"}'
         eval_time: 2m
         exp_samples:
-          - labels: 'ALERTS{alertname="EtcdQuotaNearlyReached",alertstate="firing",instance="n1",job="etcd-agent",member="etcd-1",member_id="1a",severity="critical"}'
+          - labels: 'ALERTS{alertname="EtcdQuotaUsageCritical",alertstate="firing",instance="n1",job="etcd-agent",member="etcd-1",member_id="1a",severity="critical"}'
             value: 1
-  - name: 'EtcdQuotaNearlyReached: it is only near'
+  - name: 'EtcdQuotaUsageCritical: below the threshold'
     interval: 1m
     input_series:
       - series: 'etcd_agent_node_info{job="etcd-agent",instance="n1",cluster_id="c1",member="etcd-1",member_id="1a"}'
@@ -454,10 +454,10 @@ tests:
       - series: 'etcd_agent_member_db_size_bytes{job="etcd-agent",instance="n1",member="etcd-2",member_id="2b"}'
         values: '990x300'
     promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdQuotaNearlyReached",alertstate="firing"}'
+      - expr: 'ALERTS{alertname="EtcdQuotaUsageCritical",alertstate="firing"}'
         eval_time: 30m
         exp_samples: []
-  - name: 'EtcdFragmentation: most of a large file is free pages'
+  - name: 'EtcdFragmentationHigh: large, fragmented database'
     interval: 1m
     input_series:
       - series: 'etcd_agent_member_db_size_bytes{job="etcd-agent",instance="n1",member="etcd-3",member_id="3c"}'
@@ -465,12 +465,12 @@ tests:
       - series: 'etcd_agent_member_db_size_in_use_bytes{job="etcd-agent",instance="n1",member="etcd-3",member_id="3c"}'
         values: '90000000x300'
     promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdFragmentation",alertstate="firing"}'
+      - expr: 'ALERTS{alertname="EtcdFragmentationHigh",alertstate="firing"}'
         eval_time: 31m
         exp_samples:
-          - labels: 'ALERTS{alertname="EtcdFragmentation",alertstate="firing",member="etcd-3",member_id="3c",severity="warning"}'
+          - labels: 'ALERTS{alertname="EtcdFragmentationHigh",alertstate="firing",member="etcd-3",member_id="3c",severity="warning"}'
             value: 1
-  - name: 'EtcdFragmentation: a file of no size to speak of'
+  - name: 'EtcdFragmentationHigh: small database'
     interval: 1m
     input_series:
       - series: 'etcd_agent_member_db_size_bytes{job="etcd-agent",instance="n1",member="etcd-3",member_id="3c"}'
@@ -478,10 +478,10 @@ tests:
       - series: 'etcd_agent_member_db_size_in_use_bytes{job="etcd-agent",instance="n1",member="etcd-3",member_id="3c"}'
         values: '10000000x300'
     promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdFragmentation",alertstate="firing"}'
+      - expr: 'ALERTS{alertname="EtcdFragmentationHigh",alertstate="firing"}'
         eval_time: 50m
         exp_samples: []
-  - name: 'EtcdFragmentation: keys were deleted a moment ago'
+  - name: 'EtcdFragmentationHigh: keys were deleted recently'
     interval: 1m
     input_series:
       - series: 'etcd_agent_member_db_size_bytes{job="etcd-agent",instance="n1",member="etcd-3",member_id="3c"}'
@@ -489,10 +489,10 @@ tests:
       - series: 'etcd_agent_member_db_size_in_use_bytes{job="etcd-agent",instance="n1",member="etcd-3",member_id="3c"}'
         values: '90000000x300'
     promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdFragmentation",alertstate="firing"}'
+      - expr: 'ALERTS{alertname="EtcdFragmentationHigh",alertstate="firing"}'
         eval_time: 29m
         exp_samples: []
-  - name: 'EtcdFragmentation: most of a large file is data'
+  - name: 'EtcdFragmentationHigh: large database with little fragmentation'
     interval: 1m
     input_series:
       - series: 'etcd_agent_member_db_size_bytes{job="etcd-agent",instance="n1",member="etcd-3",member_id="3c"}'
@@ -500,61 +500,61 @@ tests:
       - series: 'etcd_agent_member_db_size_in_use_bytes{job="etcd-agent",instance="n1",member="etcd-3",member_id="3c"}'
         values: '110000000x300'
     promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdFragmentation",alertstate="firing"}'
+      - expr: 'ALERTS{alertname="EtcdFragmentationHigh",alertstate="firing"}'
         eval_time: 50m
         exp_samples: []
-  - name: 'EtcdCertificateExpires: in three weeks'
+  - name: 'EtcdCertificateExpiring: expires within three weeks'
     interval: 1m
     input_series:
       - series: 'etcd_agent_certificate_expiry_timestamp_seconds{job="etcd-agent",instance="n1",path="/etc/etcd/member.pem"}'
         values: '1731600x300'
     promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdCertificateExpires",alertstate="firing"}'
+      - expr: 'ALERTS{alertname="EtcdCertificateExpiring",alertstate="firing"}'
         eval_time: 11m
         exp_samples:
-          - labels: 'ALERTS{alertname="EtcdCertificateExpires",alertstate="firing",instance="n1",job="etcd-agent",path="/etc/etcd/member.pem",severity="warning"}'
+          - labels: 'ALERTS{alertname="EtcdCertificateExpiring",alertstate="firing",instance="n1",job="etcd-agent",path="/etc/etcd/member.pem",severity="warning"}'
             value: 1
-  - name: 'EtcdCertificateExpires: in a month'
+  - name: 'EtcdCertificateExpiring: expires in a month'
     interval: 1m
     input_series:
       - series: 'etcd_agent_certificate_expiry_timestamp_seconds{job="etcd-agent",instance="n1",path="/etc/etcd/member.pem"}'
         values: '2595600x300'
     promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdCertificateExpires",alertstate="firing"}'
+      - expr: 'ALERTS{alertname="EtcdCertificateExpiring",alertstate="firing"}'
         eval_time: 30m
         exp_samples: []
-  - name: 'EtcdCertificateExpiresSoon: within a week'
+  - name: 'EtcdCertificateExpiryImminent: expires within a week'
     interval: 1m
     input_series:
       - series: 'etcd_agent_certificate_expiry_timestamp_seconds{job="etcd-agent",instance="n1",path="/etc/etcd/member.pem"}'
         values: '522000x300'
     promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdCertificateExpiresSoon",alertstate="firing"}'
+      - expr: 'ALERTS{alertname="EtcdCertificateExpiryImminent",alertstate="firing"}'
         eval_time: 11m
         exp_samples:
-          - labels: 'ALERTS{alertname="EtcdCertificateExpiresSoon",alertstate="firing",instance="n1",job="etcd-agent",path="/etc/etcd/member.pem",severity="critical"}'
+          - labels: 'ALERTS{alertname="EtcdCertificateExpiryImminent",alertstate="firing",instance="n1",job="etcd-agent",path="/etc/etcd/member.pem",severity="critical"}'
             value: 1
-  - name: 'EtcdCertificateExpiresSoon: long ago'
+  - name: 'EtcdCertificateExpiryImminent: already expired'
     interval: 1m
     input_series:
       - series: 'etcd_agent_certificate_expiry_timestamp_seconds{job="etcd-agent",instance="n1",path="/etc/etcd/member.pem"}'
         values: '-86400x300'
     promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdCertificateExpiresSoon",alertstate="firing"}'
+      - expr: 'ALERTS{alertname="EtcdCertificateExpiryImminent",alertstate="firing"}'
         eval_time: 11m
         exp_samples:
-          - labels: 'ALERTS{alertname="EtcdCertificateExpiresSoon",alertstate="firing",instance="n1",job="etcd-agent",path="/etc/etcd/member.pem",severity="critical"}'
+          - labels: 'ALERTS{alertname="EtcdCertificateExpiryImminent",alertstate="firing",instance="n1",job="etcd-agent",path="/etc/etcd/member.pem",severity="critical"}'
             value: 1
-  - name: 'EtcdCertificateExpiresSoon: in three weeks'
+  - name: 'EtcdCertificateExpiryImminent: expires in three weeks'
     interval: 1m
     input_series:
       - series: 'etcd_agent_certificate_expiry_timestamp_seconds{job="etcd-agent",instance="n1",path="/etc/etcd/member.pem"}'
         values: '1731600x300'
     promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdCertificateExpiresSoon",alertstate="firing"}'
+      - expr: 'ALERTS{alertname="EtcdCertificateExpiryImminent",alertstate="firing"}'
         eval_time: 30m
         exp_samples: []
-  - name: 'EtcdFsyncSlow: one in twenty takes longer'
+  - name: 'EtcdFsyncSlow: 5% of fsyncs are slow'
     interval: 1m
     input_series:
       - series: 'etcd_agent_etcd_wal_fsync_duration_seconds_bucket{job="etcd-agent",instance="n1",le="0.008"}'
@@ -571,7 +571,7 @@ tests:
         exp_samples:
           - labels: 'ALERTS{alertname="EtcdFsyncSlow",alertstate="firing",instance="n1",job="etcd-agent",severity="warning"}'
             value: 1
-  - name: 'EtcdFsyncSlow: one in a thousand takes longer'
+  - name: 'EtcdFsyncSlow: 0.1% of fsyncs are slow'
     interval: 1m
     input_series:
       - series: 'etcd_agent_etcd_wal_fsync_duration_seconds_bucket{job="etcd-agent",instance="n1",le="0.008"}'
@@ -586,7 +586,7 @@ tests:
       - expr: 'ALERTS{alertname="EtcdFsyncSlow",alertstate="firing"}'
         eval_time: 40m
         exp_samples: []
-  - name: 'EtcdCommitSlow: one in twenty takes longer'
+  - name: 'EtcdCommitSlow: 5% of commits are slow'
     interval: 1m
     input_series:
       - series: 'etcd_agent_etcd_backend_commit_duration_seconds_bucket{job="etcd-agent",instance="n1",le="0.008"}'
@@ -603,7 +603,7 @@ tests:
         exp_samples:
           - labels: 'ALERTS{alertname="EtcdCommitSlow",alertstate="firing",instance="n1",job="etcd-agent",severity="warning"}'
             value: 1
-  - name: 'EtcdCommitSlow: one in a thousand takes longer'
+  - name: 'EtcdCommitSlow: 0.1% of commits are slow'
     interval: 1m
     input_series:
       - series: 'etcd_agent_etcd_backend_commit_duration_seconds_bucket{job="etcd-agent",instance="n1",le="0.008"}'
@@ -618,7 +618,7 @@ tests:
       - expr: 'ALERTS{alertname="EtcdCommitSlow",alertstate="firing"}'
         eval_time: 40m
         exp_samples: []
-  - name: 'EtcdOperationFailed: the first one since the agent started'
+  - name: 'EtcdOperationFailed: first failure since the agent started'
     interval: 1m
     input_series:
       - series: 'etcd_agent_operations_total{job="etcd-agent",instance="n1",kind="restart",outcome="failed"}'
@@ -629,7 +629,7 @@ tests:
         exp_samples:
           - labels: 'ALERTS{alertname="EtcdOperationFailed",alertstate="firing",instance="n1",job="etcd-agent",kind="restart",severity="warning"}'
             value: 1
-  - name: 'EtcdOperationFailed: an hour ago, and what gates refuse is no failure'
+  - name: 'EtcdOperationFailed: old failure and recent refusal'
     interval: 1m
     input_series:
       - series: 'etcd_agent_operations_total{job="etcd-agent",instance="n1",kind="restart",outcome="failed"}'
@@ -640,7 +640,7 @@ tests:
       - expr: 'ALERTS{alertname="EtcdOperationFailed",alertstate="firing"}'
         eval_time: 65m
         exp_samples: []
-  - name: 'EtcdRolloutPaused: for half an hour, once for all agents'
+  - name: 'EtcdRolloutPaused: paused for 30 minutes, fires once for all agents'
     interval: 1m
     input_series:
       - series: 'etcd_agent_node_info{job="etcd-agent",instance="n1",cluster_id="c1",member="etcd-1",member_id="1a"}'
@@ -657,7 +657,7 @@ tests:
         exp_samples:
           - labels: 'ALERTS{alertname="EtcdRolloutPaused",alertstate="firing",cluster_id="c1",severity="warning"}'
             value: 1
-  - name: 'EtcdRolloutPaused: it goes on'
+  - name: 'EtcdRolloutPaused: rollout is running'
     interval: 1m
     input_series:
       - series: 'etcd_agent_node_info{job="etcd-agent",instance="n1",cluster_id="c1",member="etcd-1",member_id="1a"}'
@@ -672,7 +672,7 @@ tests:
       - expr: 'ALERTS{alertname="EtcdRolloutPaused",alertstate="firing"}'
         eval_time: 19m
         exp_samples: []
-  - name: 'EtcdMemberKeptDown: for longer than a shift'
+  - name: 'EtcdMaintenanceTooLong: stopped for more than four hours'
     interval: 1m
     input_series:
       - series: 'etcd_agent_disruption_start_timestamp_seconds{job="etcd-agent",instance="n1",member="etcd-3",member_id="3c",kind="stop"}'
@@ -680,12 +680,12 @@ tests:
       - series: 'etcd_agent_disruption_start_timestamp_seconds{job="etcd-agent",instance="n2",member="etcd-3",member_id="3c",kind="stop"}'
         values: '0x300'
     promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdMemberKeptDown",alertstate="firing"}'
+      - expr: 'ALERTS{alertname="EtcdMaintenanceTooLong",alertstate="firing"}'
         eval_time: 241m
         exp_samples:
-          - labels: 'ALERTS{alertname="EtcdMemberKeptDown",alertstate="firing",member="etcd-3",member_id="3c",severity="warning"}'
+          - labels: 'ALERTS{alertname="EtcdMaintenanceTooLong",alertstate="firing",member="etcd-3",member_id="3c",severity="warning"}'
             value: 1
-  - name: 'EtcdMemberKeptDown: for some hours; a restart has an alert of its own'
+  - name: 'EtcdMaintenanceTooLong: stopped for less than four hours, or restarting'
     interval: 1m
     input_series:
       - series: 'etcd_agent_disruption_start_timestamp_seconds{job="etcd-agent",instance="n1",member="etcd-3",member_id="3c",kind="stop"}'
@@ -693,10 +693,10 @@ tests:
       - series: 'etcd_agent_disruption_start_timestamp_seconds{job="etcd-agent",instance="n1",member="etcd-2",member_id="2b",kind="restart"}'
         values: '0x300'
     promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdMemberKeptDown",alertstate="firing"}'
+      - expr: 'ALERTS{alertname="EtcdMaintenanceTooLong",alertstate="firing"}'
         eval_time: 299m
         exp_samples: []
-  - name: 'EtcdDisruptionLong: a restart that does not end'
+  - name: 'EtcdDisruptionTooLong: stuck restart'
     interval: 1m
     input_series:
       - series: 'etcd_agent_disruption_start_timestamp_seconds{job="etcd-agent",instance="n1",member="etcd-3",member_id="3c",kind="restart"}'
@@ -704,12 +704,12 @@ tests:
       - series: 'etcd_agent_disruption_start_timestamp_seconds{job="etcd-agent",instance="n2",member="etcd-3",member_id="3c",kind="restart"}'
         values: '0x300'
     promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdDisruptionLong",alertstate="firing"}'
+      - expr: 'ALERTS{alertname="EtcdDisruptionTooLong",alertstate="firing"}'
         eval_time: 31m
         exp_samples:
-          - labels: 'ALERTS{alertname="EtcdDisruptionLong",alertstate="firing",kind="restart",member="etcd-3",member_id="3c",severity="warning"}'
+          - labels: 'ALERTS{alertname="EtcdDisruptionTooLong",alertstate="firing",kind="restart",member="etcd-3",member_id="3c",severity="warning"}'
             value: 1
-  - name: 'EtcdDisruptionLong: a restart that takes its time; a stop has an alert of its own'
+  - name: 'EtcdDisruptionTooLong: slow restart, or maintenance stop'
     interval: 1m
     input_series:
       - series: 'etcd_agent_disruption_start_timestamp_seconds{job="etcd-agent",instance="n1",member="etcd-3",member_id="3c",kind="restart"}'
@@ -717,51 +717,51 @@ tests:
       - series: 'etcd_agent_disruption_start_timestamp_seconds{job="etcd-agent",instance="n1",member="etcd-2",member_id="2b",kind="stop"}'
         values: '0x300'
     promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdDisruptionLong",alertstate="firing"}'
+      - expr: 'ALERTS{alertname="EtcdDisruptionTooLong",alertstate="firing"}'
         eval_time: 59m
         exp_samples: []
-  - name: 'EtcdLockHeldLong: by an operation that does not end'
+  - name: 'EtcdLockHeldTooLong: stuck operation'
     interval: 1m
     input_series:
       - series: 'etcd_agent_lock_held_seconds{job="etcd-agent",instance="n1"}'
         values: '0+60x60'
     promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdLockHeldLong",alertstate="firing"}'
+      - expr: 'ALERTS{alertname="EtcdLockHeldTooLong",alertstate="firing"}'
         eval_time: 31m
         exp_samples:
-          - labels: 'ALERTS{alertname="EtcdLockHeldLong",alertstate="firing",instance="n1",job="etcd-agent",severity="warning"}'
+          - labels: 'ALERTS{alertname="EtcdLockHeldTooLong",alertstate="firing",instance="n1",job="etcd-agent",severity="warning"}'
             value: 1
-  - name: 'EtcdLockHeldLong: by a long operation'
+  - name: 'EtcdLockHeldTooLong: slow operation'
     interval: 1m
     input_series:
       - series: 'etcd_agent_lock_held_seconds{job="etcd-agent",instance="n1"}'
         values: '0+60x60'
     promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdLockHeldLong",alertstate="firing"}'
+      - expr: 'ALERTS{alertname="EtcdLockHeldTooLong",alertstate="firing"}'
         eval_time: 29m
         exp_samples: []
-  - name: 'EtcdLockAwaitedLong: behind one that does not end'
+  - name: 'EtcdLockWaitTooLong: waiting for a stuck operation'
     interval: 1m
     input_series:
       - series: 'etcd_agent_lock_waiting_seconds{job="etcd-agent",instance="n1"}'
         values: '0+60x90'
     promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdLockAwaitedLong",alertstate="firing"}'
+      - expr: 'ALERTS{alertname="EtcdLockWaitTooLong",alertstate="firing"}'
         eval_time: 61m
         exp_samples:
-          - labels: 'ALERTS{alertname="EtcdLockAwaitedLong",alertstate="firing",instance="n1",job="etcd-agent",severity="warning"}'
+          - labels: 'ALERTS{alertname="EtcdLockWaitTooLong",alertstate="firing",instance="n1",job="etcd-agent",severity="warning"}'
             value: 1
-  - name: 'EtcdLockAwaitedLong: behind others of a rollout'
+  - name: 'EtcdLockWaitTooLong: waiting during a rollout'
     interval: 1m
     input_series:
       - series: 'etcd_agent_lock_waiting_seconds{job="etcd-agent",instance="n1"}'
         values: '0+60x40 0x60'
     promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdLockAwaitedLong",alertstate="firing"}'
+      - expr: 'ALERTS{alertname="EtcdLockWaitTooLong",alertstate="firing"}'
         eval_time: 40m
         exp_samples: []
-  # What an operator reads, of one alert of each way in which a value is put into words.
-  - name: 'What alerts say'
+  # Checks the rendered annotations, with one alert for each value format.
+  - name: 'Annotations'
     interval: 1m
     input_series:
       - series: 'etcd_agent_certificate_expiry_timestamp_seconds{job="etcd-agent",instance="n1",path="/etc/etcd/member.pem"}'
@@ -773,23 +773,23 @@ tests:
       - series: 'etcd_agent_member_db_size_bytes{job="etcd-agent",instance="n1",member="etcd-1",member_id="1a"}'
         values: '960x300'
     alert_rule_test:
-      - alertname: EtcdCertificateExpiresSoon
+      - alertname: EtcdCertificateExpiryImminent
         eval_time: 30m
         exp_alerts:
           - exp_labels: { severity: critical, job: etcd-agent, instance: n1, path: /etc/etcd/member.pem }
             exp_annotations:
               summary: 'The certificate /etc/etcd/member.pem on n1 expires in 2d 0h 0m 0s'
-              description: 'After that, members and clients can no longer connect. etcd and the agent reload a renewed certificate; a new CA needs a rolling restart.'
+              description: 'Members and clients cannot connect once it expires. etcd and the agent reload renewed certificates, but a new CA requires a rolling restart.'
               command: 'etcd-agentctl health --detail; openssl x509 -noout -enddate -in FILE'
-      - alertname: EtcdQuotaNearlyReached
+      - alertname: EtcdQuotaUsageCritical
         eval_time: 30m
         exp_alerts:
           - exp_labels: { severity: critical, job: etcd-agent, instance: n1, member: etcd-1, member_id: 1a }
             exp_annotations:
-              summary: 'The backend file of etcd-1 (1a) uses 96% of its quota'
-              description: 'At the quota etcd raises the alarm NOSPACE, and the whole cluster rejects writes until somebody clears it.'
+              summary: 'The database of etcd-1 (1a) uses 96% of its quota'
+              description: 'At the quota, etcd raises the NOSPACE alarm and the cluster rejects writes until the alarm is cleared.'
               command: 'etcd-agentctl tables; etcd-agentctl defragment --cluster'
-  - name: 'EtcdBackupOld: none was made for three intervals'
+  - name: 'EtcdBackupTooOld: no backup for three intervals'
     interval: 1m
     input_series:
       - series: 'etcd_agent_node_info{job="etcd-agent",instance="n1",cluster_id="c",member="etcd-1",member_id="1"}'
@@ -799,12 +799,12 @@ tests:
       - series: 'etcd_agent_backup_age_seconds{job="etcd-agent",instance="n1"}'
         values: '0+60x300'
     promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdBackupOld",alertstate="firing"}'
+      - expr: 'ALERTS{alertname="EtcdBackupTooOld",alertstate="firing"}'
         eval_time: 130m
         exp_samples:
-          - labels: 'ALERTS{alertname="EtcdBackupOld",alertstate="firing",cluster_id="c",severity="critical"}'
+          - labels: 'ALERTS{alertname="EtcdBackupTooOld",alertstate="firing",cluster_id="c",severity="critical"}'
             value: 1
-  - name: 'EtcdBackupOld: one is made in each interval'
+  - name: 'EtcdBackupTooOld: one backup per interval'
     interval: 1m
     input_series:
       - series: 'etcd_agent_node_info{job="etcd-agent",instance="n1",cluster_id="c",member="etcd-1",member_id="1"}'
@@ -814,10 +814,10 @@ tests:
       - series: 'etcd_agent_backup_age_seconds{job="etcd-agent",instance="n1"}'
         values: '0+60x60 0+60x60 0+60x60'
     promql_expr_test:
-      - expr: 'ALERTS{alertname="EtcdBackupOld",alertstate="firing"}'
+      - expr: 'ALERTS{alertname="EtcdBackupTooOld",alertstate="firing"}'
         eval_time: 150m
         exp_samples: []
-  - name: 'EtcdBackupFailing: a disk is full'
+  - name: 'EtcdBackupFailing: full disk'
     interval: 1m
     input_series:
       - series: 'etcd_agent_backup_failing{job="etcd-agent",instance="n1"}'
@@ -828,7 +828,7 @@ tests:
         exp_samples:
           - labels: 'ALERTS{alertname="EtcdBackupFailing",alertstate="firing",instance="n1",job="etcd-agent",severity="warning"}'
             value: 1
-  - name: 'EtcdBackupFailing: the next attempt succeeds'
+  - name: 'EtcdBackupFailing: retry succeeds'
     interval: 1m
     input_series:
       - series: 'etcd_agent_backup_failing{job="etcd-agent",instance="n1"}'

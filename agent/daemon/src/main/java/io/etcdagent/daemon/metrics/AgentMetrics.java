@@ -105,13 +105,13 @@ public final class AgentMetrics {
             page.put("etcd_agent_health_stale", true);
         }
         seen.cluster().members().ifPresent(list -> highWater(page, list, rollbacks.marks()));
-        page.put("etcd_agent_measures_age_seconds", node.age());
+        page.put("etcd_agent_measurement_age_seconds", node.age());
         node.latest().ifPresent(measured -> measurements(page, measured));
         counters.writeTo(page);
         disruption(page, shared.disruption());
         operations(page, operations.current().map(OperationView::kind), operations.pendingWork());
         rollouts.latest().ifPresent(newest -> rollout(page, newest));
-        page.put("etcd_agent_rollout_not_understood", rollouts.notUnderstood().isPresent());
+        page.put("etcd_agent_rollout_unsupported", rollouts.notUnderstood().isPresent());
         backups.watched().ifPresent(now -> backups(page, now));
         process(page);
         return page.text();
@@ -141,7 +141,7 @@ public final class AgentMetrics {
             String id = alarm.member().hex();
             page.put("etcd_agent_alarm", 1, name(cluster, alarm.member()), id, alarm.kind());
         }
-        page.put("etcd_agent_alarms_known", cluster.alarmsFailure().isEmpty());
+        page.put("etcd_agent_alarms_read_success", cluster.alarmsFailure().isEmpty());
     }
 
     /** Only the members on the last member list: a member that has left the cluster is no longer reported. */
@@ -258,9 +258,9 @@ public final class AgentMetrics {
         for (OperationKind kind : OperationKind.values()) {
             page.put("etcd_agent_operation_running", running.equals(Optional.of(kind)), kind.wireName());
         }
-        page.put("etcd_agent_leftover", left instanceof PendingWork.Unfinished, "owed");
-        page.put("etcd_agent_leftover", left instanceof PendingWork.NotBack, "away");
-        page.put("etcd_agent_leftover", left instanceof PendingWork.StoppedOnPurpose, "kept-down");
+        page.put("etcd_agent_pending_work", left instanceof PendingWork.Unfinished, "cleanup");
+        page.put("etcd_agent_pending_work", left instanceof PendingWork.NotBack, "unhealthy");
+        page.put("etcd_agent_pending_work", left instanceof PendingWork.StoppedOnPurpose, "maintenance");
     }
 
     static void rollout(PrometheusText page, RolloutView newest) {

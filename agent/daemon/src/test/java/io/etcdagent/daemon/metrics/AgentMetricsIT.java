@@ -62,8 +62,8 @@ class AgentMetricsIT {
     void agentWritesExactlyTheMetricsInTheTable() {
         page.put("etcd_agent_build_info", 1, "1.0");
         page.put("etcd_agent_health_age_seconds", 1);
-        page.put("etcd_agent_measures_age_seconds", 1);
-        page.put("etcd_agent_rollout_not_understood", false);
+        page.put("etcd_agent_measurement_age_seconds", 1);
+        page.put("etcd_agent_rollout_unsupported", false);
         AgentMetrics.health(page, seen(), report());
         MemberList members = seen().cluster().members().orElseThrow();
         AgentMetrics.highWater(page, members, Map.of(SampleCluster.id(1), new Mark(3, 100, "then")));
@@ -122,8 +122,8 @@ class AgentMetricsIT {
     void leftoversAreReportedByKind() {
         AgentMetrics.operations(page, Optional.empty(), new PendingWork.StoppedOnPurpose("words"));
 
-        assertEquals(1, read().value("etcd_agent_leftover", "state", "kept-down"));
-        assertEquals(0, read().value("etcd_agent_leftover", "state", "owed"));
+        assertEquals(1, read().value("etcd_agent_pending_work", "state", "maintenance"));
+        assertEquals(0, read().value("etcd_agent_pending_work", "state", "cleanup"));
         assertEquals(0, read().value("etcd_agent_operation_running", "kind", "restart"));
     }
 
