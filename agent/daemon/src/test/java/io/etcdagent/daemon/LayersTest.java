@@ -13,8 +13,8 @@ import com.tngtech.archunit.core.domain.JavaClass;
 import com.tngtech.archunit.core.domain.JavaClasses;
 import com.tngtech.archunit.core.importer.ClassFileImporter;
 import com.tngtech.archunit.core.importer.ImportOption;
+import io.etcdagent.daemon.data.ClientDisconnectedException;
 import io.etcdagent.daemon.data.Output;
-import io.etcdagent.daemon.data.OutputGone;
 import io.etcdagent.daemon.unit.EtcdUnit;
 import java.util.HashSet;
 import java.util.List;
@@ -136,7 +136,7 @@ class LayersTest {
                         .and(resideOutsideOfPackages(
                                 packageOf("http"), packageOf("tls"), packageOf("storage"), packageOf("time")))
                         .and(not(assignableTo(Output.class)))
-                        .and(not(assignableTo(OutputGone.class))))
+                        .and(not(assignableTo(ClientDisconnectedException.class))))
                 .check(CLASSES);
     }
 

@@ -1,8 +1,8 @@
 package io.etcdagent.daemon.api;
 
+import io.etcdagent.daemon.data.ClientDisconnectedException;
 import io.etcdagent.daemon.data.DataReader.Query;
 import io.etcdagent.daemon.data.Output;
-import io.etcdagent.daemon.data.OutputGone;
 import io.etcdagent.daemon.http.ApiException;
 import io.etcdagent.daemon.http.Caller;
 import io.etcdagent.daemon.http.Response.Subscriber;
@@ -163,7 +163,7 @@ public record AgentApi(
     /** The data in etcd. Each line of an answer is an {@link io.etcdagent.protocol.InspectLine}. */
     public interface Data {
 
-        void execute(Query query, Output output) throws ApiException, OutputGone;
+        void execute(Query query, Output output) throws ApiException, ClientDisconnectedException;
 
         UsersView users() throws ApiException;
 

@@ -1,11 +1,11 @@
 package io.etcdagent.daemon.api;
 
+import io.etcdagent.daemon.data.ClientDisconnectedException;
 import io.etcdagent.daemon.data.DataReader;
 import io.etcdagent.daemon.data.DataReader.Query;
-import io.etcdagent.daemon.data.DataReader.TooManyReads;
+import io.etcdagent.daemon.data.DataReader.TooManyReadsException;
 import io.etcdagent.daemon.data.DataReader.WatchQuery;
 import io.etcdagent.daemon.data.Output;
-import io.etcdagent.daemon.data.OutputGone;
 import io.etcdagent.daemon.etcd.EtcdException;
 import io.etcdagent.daemon.http.ApiException;
 import io.etcdagent.daemon.http.ProblemType;
@@ -23,9 +23,9 @@ public final class DataApi implements AgentApi.Data {
     }
 
     @Override
-    public void execute(Query query, Output output) throws ApiException, OutputGone {
+    public void execute(Query query, Output output) throws ApiException, ClientDisconnectedException {
         try {
-            reader.answer(query, output);
+            reader.execute(query, output);
         } catch (EtcdException e) {
             if (query instanceof WatchQuery && e.oldestRevision().isPresent()) {
                 throw ProblemType.COMPACTED.toException(e.getMessage()
@@ -33,7 +33,7 @@ public final class DataApi implements AgentApi.Data {
                         + e.oldestRevision().getAsLong());
             }
             throw toApiException(e, !query.stale());
-        } catch (TooManyReads e) {
+        } catch (TooManyReadsException e) {
             throw ProblemType.BUSY.toException(
                     e.getMessage() + ". Nothing was read; try again when one of them has finished.");
         }

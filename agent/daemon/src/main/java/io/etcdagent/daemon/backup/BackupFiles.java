@@ -2,7 +2,7 @@ package io.etcdagent.daemon.backup;
 
 import io.etcdagent.daemon.data.SnapshotException;
 import io.etcdagent.daemon.data.SnapshotFile;
-import io.etcdagent.daemon.data.SnapshotFile.TakenSnapshot;
+import io.etcdagent.daemon.data.SnapshotFile.VerifiedSnapshot;
 import io.etcdagent.daemon.etcd.EtcdConnection;
 import io.etcdagent.daemon.etcd.EtcdException;
 import io.etcdagent.daemon.etcd.KvHash;
@@ -188,7 +188,7 @@ public class BackupFiles {
                 throw new SnapshotException(
                         "member " + found.hex() + " answers at " + member.endpoint() + " instead of " + expected.hex());
             }
-            TakenSnapshot taken = new SnapshotFile(unfinished).take(member, () -> {});
+            VerifiedSnapshot taken = new SnapshotFile(unfinished).take(member, () -> {});
             KeyStore.Info info = verifyTaken(member);
             Path file = directory.resolve("etcd-" + TIME.format(at) + "-r" + info.revision() + ".db");
             Files.move(unfinished, file, StandardCopyOption.ATOMIC_MOVE);

@@ -35,7 +35,7 @@ import java.util.concurrent.Semaphore;
 public final class DataReader {
 
     /**
-     * How many answers can be written at a time: this many reads, and {@link #MOST_WATCHES} watches. They must fit into
+     * How many answers can be written at a time: this many reads, and {@link #MAX_WATCHES} watches. They must fit into
      * the agent's heap of 32 MiB. The agent itself needs some 10 MiB, and the young generation takes 3 MiB, in which no
      * long page fits. That leaves 19 MiB. A scan holds pages of 2.5 MiB and tables of 2 MiB. Leases hold less: a list
      * of 2 MiB with its ids, or one lease of 1 MiB. A snapshot holds hardly anything, and a watch one response of 2 MiB.
@@ -44,20 +44,20 @@ public final class DataReader {
      * <p>Watches have a limit of their own: they may last for days, and must leave memory and threads for other
      * requests.
      */
-    private static final int MOST_READS = 3;
+    private static final int MAX_READS = 3;
 
-    /** See {@link #MOST_READS}. */
-    private static final int MOST_WATCHES = 2;
+    /** See {@link #MAX_READS}. */
+    private static final int MAX_WATCHES = 2;
 
     /** The memory for tables. If there are more, the smallest ones are shown as one. */
-    private static final long TABLES_BYTES = 2 << 20;
+    private static final long MAX_TABLES_BYTES = 2 << 20;
 
-    private static final Duration FIRST_PAGE_WITHIN = Duration.ofSeconds(8);
-    private static final Duration CALL_WITHIN = Duration.ofSeconds(5);
-    private static final Duration SNAPSHOT_WITHIN = Duration.ofHours(12);
-    private static final Duration SNAPSHOT_PROGRESS = Duration.ofSeconds(60);
+    private static final Duration FIRST_PAGE_TIMEOUT = Duration.ofSeconds(8);
+    private static final Duration CALL_TIMEOUT = Duration.ofSeconds(5);
+    private static final Duration SNAPSHOT_TIMEOUT = Duration.ofHours(12);
+    private static final Duration SNAPSHOT_IDLE_TIMEOUT = Duration.ofSeconds(60);
 
-    private static final byte[] NO_END = {};
+    private static final byte[] NO_RANGE_END = {};
 
     /** A query about the data. */
     public sealed interface Query {
@@ -119,12 +119,12 @@ public final class DataReader {
     public record SnapshotQuery(String member) implements Query {}
 
     /** There is no memory for another answer at the moment. Nothing was read. */
-    public static final class TooManyReads extends Exception {
+    public static final class TooManyReadsException extends Exception {
 
         private static final long serialVersionUID = 1;
 
-        private TooManyReads(String what) {
-            super("As many " + what + " are running as this agent allows at a time");
+        private TooManyReadsException(String kind) {
+            super("As many " + kind + " are running as this agent allows at a time");
         }
     }
 
@@ -137,9 +137,9 @@ public final class DataReader {
 
     private final EtcdFailover members;
     private final MemberFinder finder;
-    private final PagePlanner.Sizes sizes;
-    private final Semaphore reads = new Semaphore(MOST_READS);
-    private final Semaphore watches = new Semaphore(MOST_WATCHES);
+    private final PagePlanner.PageSizes sizes;
+    private final Semaphore readPermits = new Semaphore(MAX_READS);
+    private final Semaphore watchPermits = new Semaphore(MAX_WATCHES);
 
     /**
      * Reads from these members.
@@ -147,16 +147,17 @@ public final class DataReader {
      * @param members tries the local member first
      */
     public DataReader(EtcdFailover members, MemberFinder finder) {
-        this(members, finder, PagePlanner.Sizes.USUAL);
+        this(members, finder, PagePlanner.PageSizes.DEFAULT);
     }
 
-    DataReader(EtcdFailover members, MemberFinder finder, PagePlanner.Sizes sizes) {
+    DataReader(EtcdFailover members, MemberFinder finder, PagePlanner.PageSizes sizes) {
         this.members = members;
         this.finder = finder;
         this.sizes = sizes;
     }
 
-    public void answer(Query query, Output output) throws EtcdException, OutputGone, TooManyReads {
+    public void execute(Query query, Output output)
+            throws EtcdException, ClientDisconnectedException, TooManyReadsException {
         if (query instanceof KeysQuery keys) {
             keys(keys, output);
         } else if (query instanceof KeyQuery key) {
@@ -172,25 +173,32 @@ public final class DataReader {
         }
     }
 
-    void keys(KeysQuery query, Output output) throws EtcdException, OutputGone, TooManyReads {
-        PageRequest range = under(query.prefix(), query.revision(), query.stale(), query.keysOnly());
-        scan(range, output, (keys, lines) -> keys.run((key, hasValue) -> lines.key(key, hasValue, query.valueBytes())));
+    void keys(KeysQuery query, Output output) throws EtcdException, ClientDisconnectedException, TooManyReadsException {
+        PageRequest range = prefixRange(query.prefix(), query.revision(), query.stale(), query.keysOnly());
+        scan(
+                range,
+                output,
+                (keys, lines) -> keys.scan((key, hasValue) -> lines.writeKey(key, hasValue, query.valueBytes())));
     }
 
-    void key(KeyQuery query, Output output) throws EtcdException, OutputGone, TooManyReads {
-        PageRequest alone = new PageRequest(query.key(), NO_END, 0, query.revision(), query.stale(), false);
-        scan(alone, output, (keys, lines) -> keys.run((key, hasValue) -> lines.key(key, hasValue, query.valueBytes())));
+    void key(KeyQuery query, Output output) throws EtcdException, ClientDisconnectedException, TooManyReadsException {
+        PageRequest request = new PageRequest(query.key(), NO_RANGE_END, 0, query.revision(), query.stale(), false);
+        scan(
+                request,
+                output,
+                (keys, lines) -> keys.scan((key, hasValue) -> lines.writeKey(key, hasValue, query.valueBytes())));
     }
 
     /** Writes the tables, the largest first, each followed by the tables within it. */
-    void tables(TablesQuery query, Output output) throws EtcdException, OutputGone, TooManyReads {
-        scan(under(query.prefix(), query.revision(), query.stale(), false), output, (keys, lines) -> {
-            PrefixSizes sums = new PrefixSizes(query.prefix(), query.depth(), TABLES_BYTES);
-            keys.run((key, hasValue) ->
-                    sums.add(key.key(), (long) key.key().length + key.value().size(), key.modRevision()));
-            List<PrefixSizes.Size> tables = sums.finish();
+    void tables(TablesQuery query, Output output)
+            throws EtcdException, ClientDisconnectedException, TooManyReadsException {
+        scan(prefixRange(query.prefix(), query.revision(), query.stale(), false), output, (keys, lines) -> {
+            PrefixSizes prefixSizes = new PrefixSizes(query.prefix(), query.depth(), MAX_TABLES_BYTES);
+            keys.scan((key, hasValue) -> prefixSizes.add(
+                    key.key(), (long) key.key().length + key.value().size(), key.modRevision()));
+            List<PrefixSizes.Size> tables = prefixSizes.finish();
             for (PrefixSizes.Size table : tables) {
-                lines.line(InspectLine.of(new TableView(
+                lines.writeLine(InspectLine.of(new TableView(
                         base64(table.prefix()),
                         table.depth(),
                         table.keys(),
@@ -202,16 +210,17 @@ public final class DataReader {
         });
     }
 
-    void watch(WatchQuery query, Output output) throws EtcdException, OutputGone, TooManyReads {
-        limited(watches, () -> {
+    void watch(WatchQuery query, Output output)
+            throws EtcdException, ClientDisconnectedException, TooManyReadsException {
+        runWithPermit(watchPermits, () -> {
             try (Changes changes = members.ask(
-                    FIRST_PAGE_WITHIN,
-                    (member, deadline) -> member.changes(query.prefix(), query.revision(), deadline))) {
-                output.whenGone(changes::close);
-                Changes.Begun begun = changes.begun();
-                JsonLines lines = new JsonLines(output);
-                lines.begin(
-                        new InspectHeader(begun.cluster().hex(), begun.member().hex(), begun.revision(), false));
+                    FIRST_PAGE_TIMEOUT,
+                    (member, timeout) -> member.changes(query.prefix(), query.revision(), timeout))) {
+                output.onDisconnect(changes::close);
+                Changes.Begun created = changes.begun();
+                JsonLinesWriter lines = new JsonLinesWriter(output);
+                lines.writeHeader(new InspectHeader(
+                        created.cluster().hex(), created.member().hex(), created.revision(), false));
                 while (true) {
                     write(changes.next(), query.valueBytes(), lines);
                 }
@@ -223,34 +232,35 @@ public final class DataReader {
      * Writes one page of changes. This is a method of its own so that the page can be freed while {@code watch} waits
      * for the next one.
      */
-    private static void write(ChangePage changes, int valueBytes, JsonLines lines) throws OutputGone {
+    private static void write(ChangePage changes, int valueBytes, JsonLinesWriter lines)
+            throws ClientDisconnectedException {
         while (changes.next()) {
-            lines.event(changes, valueBytes);
+            lines.writeEvent(changes, valueBytes);
         }
         lines.flush();
     }
 
-    void leases(boolean stale, Output output) throws EtcdException, OutputGone, TooManyReads {
-        limited(reads, () -> {
-            EtcdConnection member = members.ask(FIRST_PAGE_WITHIN, (asked, deadline) -> {
+    void leases(boolean stale, Output output) throws EtcdException, ClientDisconnectedException, TooManyReadsException {
+        runWithPermit(readPermits, () -> {
+            EtcdConnection member = members.ask(FIRST_PAGE_TIMEOUT, (candidate, timeout) -> {
                 if (!stale) {
-                    asked.linearizableRead(deadline);
+                    candidate.linearizableRead(timeout);
                 }
-                return asked;
+                return candidate;
             });
-            List<LeaseId> leases = member.leases(CALL_WITHIN);
-            MemberStatus status = member.status(CALL_WITHIN);
-            JsonLines lines = new JsonLines(output);
-            lines.begin(new InspectHeader(
+            List<LeaseId> leases = member.leases(CALL_TIMEOUT);
+            MemberStatus status = member.status(CALL_TIMEOUT);
+            JsonLinesWriter lines = new JsonLinesWriter(output);
+            lines.writeHeader(new InspectHeader(
                     status.clusterId().hex(), status.memberId().hex(), 0, stale));
             long written = 0;
             for (LeaseId lease : leases) {
                 try {
                     if (stale) {
-                        lines.line(InspectLine.of(
+                        lines.writeLine(InspectLine.of(
                                 new LeaseView(lease.hex(), null, null, null, "only the leader knows more about it")));
                     } else {
-                        write(member.lease(lease, CALL_WITHIN), lines);
+                        write(member.lease(lease, CALL_TIMEOUT), lines);
                     }
                     lines.flush();
                     written++;
@@ -261,15 +271,15 @@ public final class DataReader {
                     // The lease has expired since the list was made, so it is left out.
                 }
             }
-            lines.end(written);
+            lines.writeTrailer(written);
         });
     }
 
-    private static void write(LeaseFacts lease, JsonLines lines) throws OutputGone {
+    private static void write(LeaseFacts lease, JsonLinesWriter lines) throws ClientDisconnectedException {
         if (lease.keysKnown()) {
-            lines.lease(lease);
+            lines.writeLease(lease);
         } else {
-            lines.line(InspectLine.of(new LeaseView(
+            lines.writeLine(InspectLine.of(new LeaseView(
                     lease.id().hex(),
                     lease.granted().toSeconds(),
                     lease.remaining().toSeconds(),
@@ -279,18 +289,19 @@ public final class DataReader {
     }
 
     public UsersView users() throws EtcdException {
-        return members.ask(FIRST_PAGE_WITHIN, EtcdConnection::users);
+        return members.ask(FIRST_PAGE_TIMEOUT, EtcdConnection::users);
     }
 
     public RolesView roles() throws EtcdException {
-        return members.ask(FIRST_PAGE_WITHIN, EtcdConnection::roles);
+        return members.ask(FIRST_PAGE_TIMEOUT, EtcdConnection::roles);
     }
 
-    void snapshot(String member, Output output) throws EtcdException, OutputGone, TooManyReads {
-        limited(reads, () -> {
+    void snapshot(String member, Output output)
+            throws EtcdException, ClientDisconnectedException, TooManyReadsException {
+        runWithPermit(readPermits, () -> {
             try {
-                finder.find(member).snapshot(new SnapshotToOutput(output), SNAPSHOT_WITHIN, SNAPSHOT_PROGRESS);
-            } catch (OutputGone e) {
+                finder.find(member).snapshot(new SnapshotForwarder(output), SNAPSHOT_TIMEOUT, SNAPSHOT_IDLE_TIMEOUT);
+            } catch (ClientDisconnectedException e) {
                 throw e;
             } catch (IOException e) {
                 throw new UncheckedIOException("the output throws nothing else", e);
@@ -299,65 +310,67 @@ public final class DataReader {
     }
 
     /** Passes on a snapshot, and announces its length before the first part. */
-    private static final class SnapshotToOutput implements SnapshotReceiver {
+    private static final class SnapshotForwarder implements SnapshotReceiver {
 
         private final Output output;
-        private boolean begun;
+        private boolean lengthSent;
 
-        SnapshotToOutput(Output output) {
+        SnapshotForwarder(Output output) {
             this.output = output;
         }
 
         @Override
-        public void take(ByteBuffer bytes, long remaining) throws OutputGone {
-            if (!begun) {
+        public void take(ByteBuffer bytes, long remaining) throws ClientDisconnectedException {
+            if (!lengthSent) {
                 // etcd does not include the checksum in the remaining bytes.
-                output.expect(bytes.remaining() + remaining + SnapshotChecksum.BYTES);
-                begun = true;
+                output.setContentLength(bytes.remaining() + remaining + SnapshotChecksum.BYTES);
+                lengthSent = true;
             }
-            byte[] part = new byte[bytes.remaining()];
-            bytes.get(part);
-            output.write(part, 0, part.length);
+            byte[] chunk = new byte[bytes.remaining()];
+            bytes.get(chunk);
+            output.write(chunk, 0, chunk.length);
         }
     }
 
     /** A read or a watch, which needs memory as long as it runs. */
-    private interface Reading {
-        void run() throws EtcdException, OutputGone;
+    private interface ReadTask {
+        void run() throws EtcdException, ClientDisconnectedException;
     }
 
-    private void limited(Semaphore permits, Reading reading) throws EtcdException, OutputGone, TooManyReads {
+    private void runWithPermit(Semaphore permits, ReadTask task)
+            throws EtcdException, ClientDisconnectedException, TooManyReadsException {
         if (!permits.tryAcquire()) {
-            throw new TooManyReads(permits == watches ? "watches" : "reads of the data");
+            throw new TooManyReadsException(permits == watchPermits ? "watches" : "reads of the data");
         }
         try {
-            reading.run();
+            task.run();
         } finally {
             permits.release();
         }
     }
 
-    private static PageRequest under(byte[] prefix, long revision, boolean stale, boolean keysOnly) {
+    private static PageRequest prefixRange(byte[] prefix, long revision, boolean stale, boolean keysOnly) {
         byte[] from = prefix.length == 0 ? PagePlanner.ZERO : prefix;
         return new PageRequest(from, KeyPage.endOf(prefix), 0, revision, stale, keysOnly);
     }
 
     /** Writes the answer from the keys of a scan. */
-    private interface Answer {
+    private interface ScanWriter {
 
         /** Returns how many lines it wrote. */
-        long write(KeyScanner keys, JsonLines lines) throws EtcdException, OutputGone;
+        long write(KeyScanner scanner, JsonLinesWriter lines) throws EtcdException, ClientDisconnectedException;
     }
 
-    private void scan(PageRequest range, Output output, Answer answer) throws EtcdException, OutputGone, TooManyReads {
-        limited(reads, () -> {
-            JsonLines lines = new JsonLines(output);
+    private void scan(PageRequest range, Output output, ScanWriter writer)
+            throws EtcdException, ClientDisconnectedException, TooManyReadsException {
+        runWithPermit(readPermits, () -> {
+            JsonLinesWriter lines = new JsonLinesWriter(output);
             try {
-                KeyScanner keys = members.ask(
-                        FIRST_PAGE_WITHIN,
-                        (member, deadline) -> KeyScanner.begin(member, range, sizes, output, deadline));
-                lines.begin(keys.head());
-                lines.end(answer.write(keys, lines));
+                KeyScanner scanner = members.ask(
+                        FIRST_PAGE_TIMEOUT,
+                        (member, timeout) -> KeyScanner.open(member, range, sizes, output, timeout));
+                lines.writeHeader(scanner.header());
+                lines.writeTrailer(writer.write(scanner, lines));
             } catch (EtcdException e) {
                 // The next line will say why the answer ends here.
                 lines.flush();
@@ -371,8 +384,8 @@ public final class DataReader {
      * it when it cancels a watch that starts before it.
      */
     private EtcdException withOldestRevision(EtcdException compacted, byte[] prefix) {
-        try (Changes changes = members.ask(CALL_WITHIN, (member, deadline) -> member.changes(prefix, 1, deadline))) {
-            changes.next(Deadline.after(CALL_WITHIN, System::nanoTime));
+        try (Changes changes = members.ask(CALL_TIMEOUT, (member, timeout) -> member.changes(prefix, 1, timeout))) {
+            changes.next(Deadline.after(CALL_TIMEOUT, System::nanoTime));
             return compacted;
         } catch (EtcdException e) {
             return compacted.withOldestRevision(e.oldestRevision().orElse(0));

@@ -20,11 +20,11 @@ import java.util.concurrent.FutureTask;
  */
 final class KeyScanner {
 
-    private static final Duration PAGE_WITHIN = Duration.ofSeconds(30);
+    private static final Duration PAGE_TIMEOUT = Duration.ofSeconds(30);
     private static final byte[] NO_KEY = {};
 
     /** A page is long if it is larger than this part of the limit. There is not enough memory for one more. */
-    private static final int LONG = 4;
+    private static final int PREFETCH_DIVISOR = 4;
 
     /** Receives the keys, one after the other. */
     @FunctionalInterface
@@ -35,25 +35,25 @@ final class KeyScanner {
          *
          * @param hasValue false if no values were requested, or if key and value are longer than a page may be
          */
-        void key(KeyEntry key, boolean hasValue) throws OutputGone;
+        void visit(KeyEntry visit, boolean hasValue) throws ClientDisconnectedException;
     }
 
     private final EtcdConnection member;
     private final PageRequest range;
     private final Output output;
     private final PagePlanner planner;
-    private final int mostBytes;
+    private final int maxPageBytes;
     private Optional<Page> page = Optional.empty();
     private long revision;
 
     private record Page(KeyPage keys, boolean hasValues) {}
 
-    private KeyScanner(EtcdConnection member, PageRequest range, PagePlanner.Sizes sizes, Output output) {
+    private KeyScanner(EtcdConnection member, PageRequest range, PagePlanner.PageSizes sizes, Output output) {
         this.member = member;
         this.range = range;
         this.output = output;
         this.planner = new PagePlanner(range.from(), range.end(), sizes);
-        this.mostBytes = sizes.mostBytes();
+        this.maxPageBytes = sizes.maxBytes();
     }
 
     /**
@@ -61,20 +61,20 @@ final class KeyScanner {
      *
      * @param range everything to read; its limit is ignored
      * @param output if its client leaves, the request for the current page is cancelled
-     * @param deadline for the first page
+     * @param timeout for the first page
      */
-    static KeyScanner begin(
-            EtcdConnection member, PageRequest range, PagePlanner.Sizes sizes, Output output, Duration deadline)
+    static KeyScanner open(
+            EtcdConnection member, PageRequest range, PagePlanner.PageSizes sizes, Output output, Duration timeout)
             throws EtcdException {
         KeyScanner scanner = new KeyScanner(member, range, sizes, output);
-        Page first = scanner.read(range.revision(), range.anyState(), deadline);
+        Page first = scanner.read(range.revision(), range.anyState(), timeout);
         scanner.page = Optional.of(first);
         scanner.revision = range.revision() == 0 ? first.keys().revision() : range.revision();
         return scanner;
     }
 
     /** The member that answers, and the revision. */
-    InspectHeader head() {
+    InspectHeader header() {
         KeyPage first = page.orElseThrow().keys();
         return new InspectHeader(first.cluster().hex(), first.member().hex(), revision, range.anyState());
     }
@@ -85,21 +85,21 @@ final class KeyScanner {
      *
      * @return the number of keys
      */
-    long run(Visitor visitor) throws EtcdException, OutputGone {
-        long keys = 0;
+    long scan(Visitor visitor) throws EtcdException, ClientDisconnectedException {
+        long count = 0;
         while (true) {
-            boolean last = planner.done();
-            FutureTask<Page> next = new FutureTask<>(() -> read(revision, true, PAGE_WITHIN));
-            if (!last && page.orElseThrow().keys().length() <= mostBytes / LONG) {
-                new Thread(next, "next-page").start();
+            boolean lastPage = planner.done();
+            FutureTask<Page> nextPage = new FutureTask<>(() -> read(revision, true, PAGE_TIMEOUT));
+            if (!lastPage && page.orElseThrow().keys().length() <= maxPageBytes / PREFETCH_DIVISOR) {
+                new Thread(nextPage, "next-page").start();
             }
-            keys += visitPage(visitor);
-            if (last) {
-                return keys;
+            count += visitPage(visitor);
+            if (lastPage) {
+                return count;
             }
             // Reads the page on this thread, unless the other one does.
-            next.run();
-            page = Optional.of(resultOf(next));
+            nextPage.run();
+            page = Optional.of(await(nextPage));
         }
     }
 
@@ -107,21 +107,21 @@ final class KeyScanner {
      * Passes on one page. This is a method of its own so that the page can be freed while {@code run} waits for the
      * next one.
      */
-    private int visitPage(Visitor visitor) throws OutputGone {
-        Page now = page.orElseThrow();
+    private int visitPage(Visitor visitor) throws ClientDisconnectedException {
+        Page current = page.orElseThrow();
         page = Optional.empty();
-        for (int i = 0; i < now.keys().size(); i++) {
-            visitor.key(now.keys().entry(i), now.hasValues());
+        for (int i = 0; i < current.keys().size(); i++) {
+            visitor.visit(current.keys().entry(i), current.hasValues());
         }
-        return now.keys().size();
+        return current.keys().size();
     }
 
-    private static Page resultOf(FutureTask<Page> read) throws EtcdException, OutputGone {
+    private static Page await(FutureTask<Page> read) throws EtcdException, ClientDisconnectedException {
         try {
             return read.get();
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
-            throw new OutputGone("the agent is shutting down");
+            throw new ClientDisconnectedException("the agent is shutting down");
         } catch (ExecutionException e) {
             if (e.getCause() instanceof EtcdException failure) {
                 throw failure;
@@ -134,31 +134,37 @@ final class KeyScanner {
     }
 
     /** Reads the next page. If it is too long, tries shorter ones, and at last a single key without its value. */
-    private Page read(long at, boolean anyState, Duration deadline) throws EtcdException {
+    private Page read(long readRevision, boolean serializable, Duration timeout) throws EtcdException {
         boolean hasValues = !range.keysOnly();
         while (true) {
             Optional<KeyPage> read = member.page(
-                    new PageRequest(planner.from(), planner.blockEnd(), planner.limit(), at, anyState, !hasValues),
-                    mostBytes,
-                    deadline,
-                    output::whenGone);
+                    new PageRequest(
+                            planner.from(),
+                            planner.blockEnd(),
+                            planner.limit(),
+                            readRevision,
+                            serializable,
+                            !hasValues),
+                    maxPageBytes,
+                    timeout,
+                    output::onDisconnect);
             if (read.isPresent()) {
-                KeyPage next = read.get();
-                boolean some = next.size() > 0;
-                planner.pageRead(
-                        next.size(),
-                        some ? next.firstKey() : NO_KEY,
-                        some ? next.lastKey() : NO_KEY,
-                        next.length(),
-                        next.more(),
-                        next.count());
-                return new Page(next, hasValues);
+                KeyPage nextPage = read.get();
+                boolean hasKeys = nextPage.size() > 0;
+                planner.recordPage(
+                        nextPage.size(),
+                        hasKeys ? nextPage.firstKey() : NO_KEY,
+                        hasKeys ? nextPage.lastKey() : NO_KEY,
+                        nextPage.length(),
+                        nextPage.more(),
+                        nextPage.count());
+                return new Page(nextPage, hasValues);
             }
             if (!planner.shrink()) {
                 if (!hasValues) {
                     throw new EtcdException(
                             EtcdException.Kind.REFUSED,
-                            member.endpoint() + ": a key is longer than " + mostBytes
+                            member.endpoint() + ": a key is longer than " + maxPageBytes
                                     + " bytes, which is more than can be shown");
                 }
                 hasValues = false;

@@ -19,45 +19,45 @@ final class PagePlanner {
     /** As the end of a range it means no end, and as the start the first possible key, as in etcd's protocol. */
     static final byte[] ZERO = {0};
 
-    private static final int BLOCK_PAGES = 8;
-    private static final int GROWTH = 4;
-    private static final int TOO_LONG_DIVISOR = 16;
+    private static final int MAX_PAGES_PER_BLOCK = 8;
+    private static final int GROWTH_FACTOR = 4;
+    private static final int SHRINK_DIVISOR = 16;
 
     /**
      * The sizes of pages.
      *
-     * @param firstKeys number of keys in the first page, when the size of the values is not known yet
-     * @param mostKeys maximum number of keys in a page
-     * @param bytes the size to aim for
-     * @param mostBytes the maximum size; if a page is longer, smaller ones are requested
+     * @param initialKeys number of keys in the first page, when the size of the values is not known yet
+     * @param maxKeys maximum number of keys in a page
+     * @param targetBytes the size to aim for
+     * @param maxBytes the maximum size; if a page is longer, smaller ones are requested
      */
-    record Sizes(int firstKeys, int mostKeys, int bytes, int mostBytes) {
+    record PageSizes(int initialKeys, int maxKeys, int targetBytes, int maxBytes) {
 
         /**
          * For a heap of 32 MiB. The maximum number of keys limits how much etcd reads in vain for a page that turns out
          * too long, which happens if large values follow small ones. The maximum size has room for the largest key and
          * value that etcd accepts by default ({@code --max-request-bytes}, 1.5 MiB).
          */
-        static final Sizes USUAL = new Sizes(16, 2048, 256 * 1024, 2 << 20);
+        static final PageSizes DEFAULT = new PageSizes(16, 2048, 256 * 1024, 2 << 20);
     }
 
-    private final Sizes sizes;
+    private final PageSizes sizes;
     private final byte[] end;
     private byte[] from;
     private int depth;
 
     /** By how many bytes {@link #depth} shrinks after a small block. Doubles with each small block in a row. */
-    private int widening = 1;
+    private int depthStep = 1;
 
     private int limit;
     private boolean done;
 
     /** @param end the first key after the range, {@link #ZERO} for no end */
-    PagePlanner(byte[] from, byte[] end, Sizes sizes) {
+    PagePlanner(byte[] from, byte[] end, PageSizes sizes) {
         this.from = from;
         this.end = end;
         this.sizes = sizes;
-        this.limit = sizes.firstKeys();
+        this.limit = sizes.initialKeys();
     }
 
     boolean done() {
@@ -75,11 +75,11 @@ final class PagePlanner {
             return end;
         }
         byte[] block = KeyPage.endOf(Arrays.copyOf(from, depth));
-        boolean blockEndsFirst = !isNone(block) && (isNone(end) || Arrays.compareUnsigned(block, end) < 0);
+        boolean blockEndsFirst = !isUnbounded(block) && (isUnbounded(end) || Arrays.compareUnsigned(block, end) < 0);
         return blockEndsFirst ? block : end;
     }
 
-    static boolean isNone(byte[] end) {
+    static boolean isUnbounded(byte[] end) {
         return Arrays.equals(end, ZERO);
     }
 
@@ -98,25 +98,26 @@ final class PagePlanner {
      * @param more whether the block has more keys
      * @param count the number of keys in the block
      */
-    void pageRead(int keys, byte[] first, byte[] last, int bytes, boolean more, long count) {
+    void recordPage(int keys, byte[] first, byte[] last, int bytes, boolean more, long count) {
         if (more) {
             // The next possible key is the last one plus a zero byte.
             from = Arrays.copyOf(last, last.length + 1);
-            widening = 1;
-            if (count > (long) BLOCK_PAGES * limit) {
-                int shared = Arrays.mismatch(first, last);
-                depth = Math.min(last.length, Math.max(depth + 1, shared < 0 ? first.length : shared));
+            depthStep = 1;
+            if (count > (long) MAX_PAGES_PER_BLOCK * limit) {
+                int commonPrefixLength = Arrays.mismatch(first, last);
+                depth = Math.min(
+                        last.length, Math.max(depth + 1, commonPrefixLength < 0 ? first.length : commonPrefixLength));
             }
         } else {
             from = blockEnd();
             done = Arrays.equals(from, end);
             boolean small = keys < limit / 2;
-            depth = Math.max(0, Math.min(depth, from.length) - (small ? widening : 0));
-            widening = small ? widening * 2 : 1;
+            depth = Math.max(0, Math.min(depth, from.length) - (small ? depthStep : 0));
+            depthStep = small ? depthStep * 2 : 1;
         }
         if (keys > 0) {
-            long fitting = Math.max(1, (long) sizes.bytes() * keys / Math.max(1, bytes));
-            limit = (int) Math.min(Math.min(fitting, (long) limit * GROWTH), sizes.mostKeys());
+            long keysPerPage = Math.max(1, (long) sizes.targetBytes() * keys / Math.max(1, bytes));
+            limit = (int) Math.min(Math.min(keysPerPage, (long) limit * GROWTH_FACTOR), sizes.maxKeys());
         }
     }
 
@@ -126,8 +127,8 @@ final class PagePlanner {
      * @return whether fewer keys can be requested
      */
     boolean shrink() {
-        boolean possible = limit > 1;
-        limit = Math.max(1, limit / TOO_LONG_DIVISOR);
-        return possible;
+        boolean canShrink = limit > 1;
+        limit = Math.max(1, limit / SHRINK_DIVISOR);
+        return canShrink;
     }
 }

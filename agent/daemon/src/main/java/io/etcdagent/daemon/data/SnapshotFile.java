@@ -28,12 +28,12 @@ import java.util.Set;
 public final class SnapshotFile {
 
     /** Space to leave free on the disk, because others write to it, too. */
-    private static final long MARGIN_BYTES = 16L << 20;
+    private static final long MIN_FREE_BYTES = 16L << 20;
 
     /** For 8 GiB, the largest file that etcd is made for, over a network that is ten times slower than disks. */
-    private static final Duration TAKE_WITHIN = Duration.ofHours(1);
+    private static final Duration SNAPSHOT_TIMEOUT = Duration.ofHours(1);
 
-    private static final Duration PROGRESS_WITHIN = Duration.ofSeconds(30);
+    private static final Duration IDLE_TIMEOUT = Duration.ofSeconds(30);
 
     private final Path path;
     private final Path directory;
@@ -54,7 +54,7 @@ public final class SnapshotFile {
      * @param bytes the size of the file: the backend file and the 32 bytes after it
      * @param sha256 of the whole file in lower-case hexadecimal, as {@code sha256sum} prints it
      */
-    public record TakenSnapshot(Path path, long bytes, String sha256) {}
+    public record VerifiedSnapshot(Path path, long bytes, String sha256) {}
 
     /**
      * Takes a snapshot of a member. Deletes the {@code .part} file of an earlier attempt first.
@@ -62,32 +62,32 @@ public final class SnapshotFile {
      * @param onProgress called whenever data has arrived
      * @throws SnapshotException if the snapshot was not taken, or is not valid; then the file does not exist
      */
-    public TakenSnapshot take(EtcdConnection member, Runnable onProgress) throws SnapshotException {
-        return take(member, TAKE_WITHIN, PROGRESS_WITHIN, onProgress);
+    public VerifiedSnapshot take(EtcdConnection member, Runnable onProgress) throws SnapshotException {
+        return take(member, SNAPSHOT_TIMEOUT, IDLE_TIMEOUT, onProgress);
     }
 
     /**
-     * @param deadline for the whole snapshot
-     * @param progress how long the member may send nothing
+     * @param timeout for the whole snapshot
+     * @param idleTimeout how long the member may send nothing
      */
-    TakenSnapshot take(EtcdConnection member, Duration deadline, Duration progress, Runnable onProgress)
+    VerifiedSnapshot take(EtcdConnection member, Duration timeout, Duration idleTimeout, Runnable onProgress)
             throws SnapshotException {
         if (Files.exists(path, LinkOption.NOFOLLOW_LINKS)) {
             throw new SnapshotException("no snapshot was taken: the file " + path
                     + " already exists; choose another name, or move that file away");
         }
-        Path part = directory.resolve(path.getFileName() + ".part");
+        Path partFile = directory.resolve(path.getFileName() + ".part");
         try {
             try {
-                Files.deleteIfExists(part);
-                String sha256 = download(member, part, deadline, progress, onProgress);
-                long bytes = Files.size(part);
-                refuseUnlessBackend(part, bytes - SnapshotChecksum.BYTES);
-                Files.move(part, path, StandardCopyOption.ATOMIC_MOVE);
+                Files.deleteIfExists(partFile);
+                String sha256 = download(member, partFile, timeout, idleTimeout, onProgress);
+                long bytes = Files.size(partFile);
+                verifyDatabase(partFile, bytes - SnapshotChecksum.BYTES);
+                Files.move(partFile, path, StandardCopyOption.ATOMIC_MOVE);
                 AtomicFile.syncDirectoryOf(path);
-                return new TakenSnapshot(path, bytes, sha256);
+                return new VerifiedSnapshot(path, bytes, sha256);
             } finally {
-                Files.deleteIfExists(part);
+                Files.deleteIfExists(partFile);
             }
         } catch (EtcdException e) {
             throw new SnapshotException("no snapshot was taken: " + e.getMessage(), e);
@@ -95,19 +95,20 @@ public final class SnapshotFile {
             throw new SnapshotException(
                     "the snapshot of " + member.endpoint() + " is not valid and was deleted: " + e.getMessage(), e);
         } catch (IOException e) {
-            throw new SnapshotException("no snapshot was taken: writing " + part + " failed: " + e.getMessage(), e);
+            throw new SnapshotException("no snapshot was taken: writing " + partFile + " failed: " + e.getMessage(), e);
         }
     }
 
     /** Downloads the snapshot and returns its SHA-256. The file has reached the disk then. */
-    private String download(EtcdConnection member, Path part, Duration deadline, Duration progress, Runnable onProgress)
+    private String download(
+            EtcdConnection member, Path partFile, Duration timeout, Duration idleTimeout, Runnable onProgress)
             throws EtcdException, IOException, SnapshotException {
         try (FileChannel channel = FileChannel.open(
-                part,
+                partFile,
                 Set.of(StandardOpenOption.CREATE_NEW, StandardOpenOption.WRITE),
                 PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rw-------")))) {
             Download download = new Download(channel, onProgress);
-            member.snapshot(download, deadline, progress);
+            member.snapshot(download, timeout, idleTimeout);
             String sha256 = download.verify();
             channel.force(true);
             return sha256;
@@ -118,14 +119,14 @@ public final class SnapshotFile {
      * Checks that this is a complete backend file. The checksum proves only that these are the bytes that etcd has
      * read.
      */
-    private static void refuseUnlessBackend(Path file, long bytes) throws IOException, SnapshotException {
-        try (BoltFile backend = BoltFile.open(file)) {
-            long pages = backend.meta().highWater();
-            int pageSize = backend.meta().pageSize();
-            if (backend.metas().size() < 2 || bytes % pageSize != 0 || pages > bytes / pageSize) {
+    private static void verifyDatabase(Path file, long bytes) throws IOException, SnapshotException {
+        try (BoltFile database = BoltFile.open(file)) {
+            long pages = database.meta().highWater();
+            int pageSize = database.meta().pageSize();
+            if (database.metas().size() < 2 || bytes % pageSize != 0 || pages > bytes / pageSize) {
                 throw new SnapshotException("it has " + bytes + " bytes, its meta page lists " + pages
                         + " pages of " + pageSize + " bytes, and "
-                        + backend.metas().size()
+                        + database.metas().size()
                         + " of its 2 meta pages are valid");
             }
         } catch (CorruptionException e) {
@@ -139,8 +140,8 @@ public final class SnapshotFile {
         private final FileChannel channel;
         private final Runnable onProgress;
         private SnapshotChecksum checksum = new SnapshotChecksum(0);
-        private long backendBytes;
-        private long bytes;
+        private long databaseBytes;
+        private long receivedBytes;
 
         Download(FileChannel channel, Runnable onProgress) {
             this.channel = channel;
@@ -148,29 +149,29 @@ public final class SnapshotFile {
         }
 
         @Override
-        public void take(ByteBuffer next, long remaining) throws IOException {
-            int length = next.remaining();
-            if (bytes == 0) {
-                backendBytes = length + remaining;
-                checksum = new SnapshotChecksum(backendBytes);
-                refuseWithoutSpace();
+        public void take(ByteBuffer chunk, long remaining) throws IOException {
+            int length = chunk.remaining();
+            if (receivedBytes == 0) {
+                databaseBytes = length + remaining;
+                checksum = new SnapshotChecksum(databaseBytes);
+                checkFreeSpace();
             }
-            checksum.update(next);
-            bytes += length;
-            if (remaining != Math.max(0, backendBytes - bytes)) {
-                throw new IOException("the member says that " + remaining + " bytes are still to come, after " + bytes
-                        + " of " + backendBytes);
+            checksum.update(chunk);
+            receivedBytes += length;
+            if (remaining != Math.max(0, databaseBytes - receivedBytes)) {
+                throw new IOException("the member says that " + remaining + " bytes are still to come, after "
+                        + receivedBytes + " of " + databaseBytes);
             }
-            while (next.hasRemaining()) {
-                channel.write(next);
+            while (chunk.hasRemaining()) {
+                channel.write(chunk);
             }
             onProgress.run();
         }
 
-        private void refuseWithoutSpace() throws IOException {
+        private void checkFreeSpace() throws IOException {
             long free = Files.getFileStore(directory).getUsableSpace();
-            if (free < backendBytes + MARGIN_BYTES) {
-                throw new IOException("the snapshot has " + backendBytes + " bytes, and " + directory + " has " + free
+            if (free < databaseBytes + MIN_FREE_BYTES) {
+                throw new IOException("the snapshot has " + databaseBytes + " bytes, and " + directory + " has " + free
                         + " free; free some space, or choose a file on another disk");
             }
         }
@@ -179,12 +180,12 @@ public final class SnapshotFile {
          * Checks the size and the checksum once everything was received, and returns the SHA-256 of the whole snapshot.
          */
         String verify() throws SnapshotException {
-            if (bytes == 0) {
+            if (receivedBytes == 0) {
                 throw new SnapshotException("no data was received");
             }
-            if (bytes != backendBytes + SnapshotChecksum.BYTES) {
-                throw new SnapshotException("it has " + bytes + " bytes instead of " + backendBytes + " plus the "
-                        + SnapshotChecksum.BYTES + " of their SHA-256");
+            if (receivedBytes != databaseBytes + SnapshotChecksum.BYTES) {
+                throw new SnapshotException("it has " + receivedBytes + " bytes instead of " + databaseBytes
+                        + " plus the " + SnapshotChecksum.BYTES + " of their SHA-256");
             }
             Optional<String> mismatch = checksum.mismatch();
             if (mismatch.isPresent()) {

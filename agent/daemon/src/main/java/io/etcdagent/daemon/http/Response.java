@@ -1,7 +1,7 @@
 package io.etcdagent.daemon.http;
 
+import io.etcdagent.daemon.data.ClientDisconnectedException;
 import io.etcdagent.daemon.data.Output;
-import io.etcdagent.daemon.data.OutputGone;
 import io.etcdagent.protocol.Routes;
 import java.util.Map;
 
@@ -41,7 +41,7 @@ public sealed interface Response {
 
     @FunctionalInterface
     interface BodyWriter {
-        void write(Output output) throws ApiException, OutputGone;
+        void write(Output output) throws ApiException, ClientDisconnectedException;
     }
 
     /** Where events come from. */

@@ -1,7 +1,7 @@
 package io.etcdagent.daemon.http;
 
+import io.etcdagent.daemon.data.ClientDisconnectedException;
 import io.etcdagent.daemon.data.Output;
-import io.etcdagent.daemon.data.OutputGone;
 import io.etcdagent.protocol.InspectLine;
 import io.etcdagent.protocol.Problem;
 import io.etcdagent.protocol.Routes;
@@ -91,7 +91,7 @@ final class ResponseStream implements Runnable, Output, Response.Subscriber<Reco
                 body.writer().write(this);
                 complete();
             }
-        } catch (OutputGone e) {
+        } catch (ClientDisconnectedException e) {
             abort(e.getMessage());
         } catch (ApiException | RuntimeException e) {
             if (closed) {
@@ -116,12 +116,12 @@ final class ResponseStream implements Runnable, Output, Response.Subscriber<Reco
     // --- A body, written by one thread
 
     @Override
-    public void expect(long bytes) {
+    public void setContentLength(long bytes) {
         length = bytes;
     }
 
     @Override
-    public void write(byte[] bytes, int offset, int count) throws OutputGone {
+    public void write(byte[] bytes, int offset, int count) throws ClientDisconnectedException {
         if (count == 0) {
             return;
         }
@@ -129,11 +129,11 @@ final class ResponseStream implements Runnable, Output, Response.Subscriber<Reco
             writePermit.acquire();
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
-            throw new OutputGone("the agent is shutting down");
+            throw new ClientDisconnectedException("the agent is shutting down");
         }
         if (closed) {
             writePermit.release();
-            throw new OutputGone(CLIENT_DISCONNECTED);
+            throw new ClientDisconnectedException(CLIENT_DISCONNECTED);
         }
         // Copied to a direct buffer, which the kernel can read, and not to the small heap.
         ByteBuf chunk = channel.alloc().directBuffer(count).writeBytes(bytes, offset, count);
@@ -153,15 +153,16 @@ final class ResponseStream implements Runnable, Output, Response.Subscriber<Reco
      * Ends the body. If it does not have the announced length, the connection is closed, because the client notices
      * only that.
      */
-    private void complete() throws OutputGone {
+    private void complete() throws ClientDisconnectedException {
         if (length != UNKNOWN_LENGTH && bytesWritten != length) {
-            throw new OutputGone("it ended after " + bytesWritten + " of the " + length + " bytes that were announced");
+            throw new ClientDisconnectedException(
+                    "it ended after " + bytesWritten + " of the " + length + " bytes that were announced");
         }
         connection.runOnEventLoop(this::finish);
     }
 
     @Override
-    public void whenGone(Runnable callback) {
+    public void onDisconnect(Runnable callback) {
         whenGone = callback;
         if (closed) {
             callback.run();
@@ -171,7 +172,7 @@ final class ResponseStream implements Runnable, Output, Response.Subscriber<Reco
     // --- Events, sent by any thread
 
     private void subscribe(Response.Events<?> events) throws ApiException {
-        whenGone(events.source().subscribe(this));
+        onDisconnect(events.source().subscribe(this));
         connection.runOnEventLoop(() -> {
             ensureHeadersSent();
             channel.flush();

@@ -2,7 +2,7 @@ package io.etcdagent.daemon.operation;
 
 import io.etcdagent.daemon.data.SnapshotException;
 import io.etcdagent.daemon.data.SnapshotFile;
-import io.etcdagent.daemon.data.SnapshotFile.TakenSnapshot;
+import io.etcdagent.daemon.data.SnapshotFile.VerifiedSnapshot;
 import io.etcdagent.daemon.etcd.EtcdConnection;
 import io.etcdagent.daemon.gates.RecoverGates.DataState;
 import io.etcdagent.daemon.storage.DataDirectory;
@@ -134,7 +134,7 @@ public class MemberData {
      * @param name of its file, without the extension
      * @param whileWaiting called whenever more data has arrived
      */
-    public TakenSnapshot takeSnapshot(EtcdConnection member, String name, Runnable whileWaiting)
+    public VerifiedSnapshot takeSnapshot(EtcdConnection member, String name, Runnable whileWaiting)
             throws SnapshotException {
         Path snapshots = state.resolve("snapshots");
         try {

@@ -7,7 +7,7 @@ import io.etcdagent.daemon.coordination.CoordinationException;
 import io.etcdagent.daemon.coordination.DisruptionRecord;
 import io.etcdagent.daemon.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.daemon.data.SnapshotException;
-import io.etcdagent.daemon.data.SnapshotFile.TakenSnapshot;
+import io.etcdagent.daemon.data.SnapshotFile.VerifiedSnapshot;
 import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.gates.ConfiguredMember;
@@ -139,7 +139,7 @@ final class RecoverOperation extends Operation {
                         NotStopped.failed("there is no healthy member to take a snapshot from; nothing was changed"));
         String label = source.member().label();
         try {
-            TakenSnapshot taken = deps.repairs()
+            VerifiedSnapshot taken = deps.repairs()
                     .data()
                     .takeSnapshot(
                             deps.connections().to(source.endpoint().orElseThrow()),

@@ -1,8 +1,8 @@
 package io.etcdagent.daemon.api;
 
+import io.etcdagent.daemon.data.ClientDisconnectedException;
 import io.etcdagent.daemon.data.DataReader.Query;
 import io.etcdagent.daemon.data.Output;
-import io.etcdagent.daemon.data.OutputGone;
 import io.etcdagent.daemon.http.ApiException;
 import io.etcdagent.daemon.http.Caller;
 import io.etcdagent.daemon.http.ProblemType;
@@ -81,7 +81,7 @@ public final class FakeAgentApi
     /** Something that writes. */
     @FunctionalInterface
     public interface QueryHandler {
-        void run(Output output) throws ApiException, OutputGone;
+        void run(Output output) throws ApiException, ClientDisconnectedException;
     }
 
     /** Runs inside {@link #gates}: a test makes it block or throw. */
@@ -229,7 +229,7 @@ public final class FakeAgentApi
     }
 
     @Override
-    public void execute(Query query, Output output) throws ApiException, OutputGone {
+    public void execute(Query query, Output output) throws ApiException, ClientDisconnectedException {
         queries.add(query);
         onQuery.run(output);
     }

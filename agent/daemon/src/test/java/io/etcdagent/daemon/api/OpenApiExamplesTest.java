@@ -2,8 +2,8 @@ package io.etcdagent.daemon.api;
 
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import io.etcdagent.daemon.data.ClientDisconnectedException;
 import io.etcdagent.daemon.data.Output;
-import io.etcdagent.daemon.data.OutputGone;
 import io.etcdagent.daemon.http.Curl;
 import io.etcdagent.daemon.http.UnixListenerFixture;
 import io.etcdagent.protocol.InspectLine;
@@ -45,7 +45,7 @@ class OpenApiExamplesTest {
         server.close();
     }
 
-    private static void writeData(Output output) throws OutputGone {
+    private static void writeData(Output output) throws ClientDisconnectedException {
         KeyView key = new KeyView("Zm9v", 5, 7, 1, "694d71ddacfda227", 3L, "YmFy");
         for (InspectLine line : List.of(
                 InspectLine.of(new InspectHeader("cdf818194e3a8c32", "7c37f7dc10558fae", 7, false)),

@@ -55,53 +55,53 @@ class DataReaderByUserIT {
     }
 
     /** A read as some user. */
-    private interface Look {
-        void by(DataReader reader) throws Exception;
+    private interface ReaderAction {
+        void run(DataReader reader) throws Exception;
     }
 
-    private static void as(String user, Look look) throws Exception {
+    private static void runAs(String user, ReaderAction action) throws Exception {
         Path file = Files.writeString(directory.resolve(user), "secret\n");
         Files.setPosixFilePermissions(file, PosixFilePermissions.fromString("rw-r-----"));
         try (TestConnections connections = TestConnections.plain(new EtcdLogin(user, file))) {
             EtcdFailover members = new EtcdFailover(
                     () -> List.of(connections.to(cluster.createMember(0))), Duration.ofSeconds(5), System::nanoTime);
-            look.by(new DataReader(members, name -> connections.to(cluster.createMember(0))));
+            action.run(new DataReader(members, name -> connections.to(cluster.createMember(0))));
         }
     }
 
-    private static List<String> names(DataReader reader, String prefix) throws Exception {
-        CollectedOutput output = new CollectedOutput();
+    private static List<String> keyNames(DataReader reader, String prefix) throws Exception {
+        RecordingOutput output = new RecordingOutput();
         reader.keys(new KeysQuery(prefix.getBytes(UTF_8), 0, false, false, 0), output);
         return output.keys().stream()
                 .map(key -> new String(Base64.getDecoder().decode(key.name()), UTF_8))
                 .toList();
     }
 
-    private static void assertDenied(String remedy, Executable look) {
-        EtcdException denied = assertThrows(EtcdException.class, look);
+    private static void assertDenied(String remedy, Executable action) {
+        EtcdException denied = assertThrows(EtcdException.class, action);
         assertEquals(EtcdException.Kind.PERMISSION_DENIED, denied.kind(), denied.getMessage());
         assertTrue(denied.getMessage().contains(remedy), denied.getMessage());
     }
 
     @Test
-    void userReadsWhatItMayAndLearnsWhichPermissionIsMissing() throws Exception {
-        as("agent", reader -> {
-            assertEquals(List.of("/app/a"), names(reader, "/app/"));
-            assertDenied("with a role that agent has", () -> names(reader, "/other/"));
-            assertDenied("with a role that agent has", () -> names(reader, ""));
+    void restrictedUser_deniedRead_namesMissingPermission() throws Exception {
+        runAs("agent", reader -> {
+            assertEquals(List.of("/app/a"), keyNames(reader, "/app/"));
+            assertDenied("with a role that agent has", () -> keyNames(reader, "/other/"));
+            assertDenied("with a role that agent has", () -> keyNames(reader, ""));
             assertDenied(
                     "with a role that agent has",
-                    () -> reader.watch(new WatchQuery("/other/".getBytes(UTF_8), 0, 0), new CollectedOutput()));
+                    () -> reader.watch(new WatchQuery("/other/".getBytes(UTF_8), 0, 0), new RecordingOutput()));
             assertDenied("user grant-role agent root", reader::users);
             assertDenied("user grant-role agent root", reader::roles);
-            assertDenied("user grant-role agent root", () -> reader.snapshot("", new CollectedOutput()));
+            assertDenied("user grant-role agent root", () -> reader.snapshot("", new RecordingOutput()));
         });
     }
 
     @Test
-    void rootSeesAllKeysUsersAndRoles() throws Exception {
-        as("root", reader -> {
-            assertEquals(List.of("/app/a", "/other/a"), names(reader, ""));
+    void rootUser_readsAllKeysUsersAndRoles() throws Exception {
+        runAs("root", reader -> {
+            assertEquals(List.of("/app/a", "/other/a"), keyNames(reader, ""));
             assertEquals(
                     List.of("agent", "root"),
                     reader.users().users().stream()
@@ -109,7 +109,7 @@ class DataReaderByUserIT {
                             .sorted()
                             .toList());
             var role = reader.roles().roles().stream()
-                    .filter(each -> each.name().equals("reader"))
+                    .filter(candidate -> candidate.name().equals("reader"))
                     .findFirst()
                     .orElseThrow();
             assertEquals("read", role.permissions().get(0).access());

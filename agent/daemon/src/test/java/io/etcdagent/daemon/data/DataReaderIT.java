@@ -12,9 +12,9 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import io.etcdagent.daemon.data.DataReader.KeyQuery;
 import io.etcdagent.daemon.data.DataReader.KeysQuery;
 import io.etcdagent.daemon.data.DataReader.TablesQuery;
-import io.etcdagent.daemon.data.DataReader.TooManyReads;
+import io.etcdagent.daemon.data.DataReader.TooManyReadsException;
 import io.etcdagent.daemon.data.DataReader.WatchQuery;
-import io.etcdagent.daemon.data.PagePlanner.Sizes;
+import io.etcdagent.daemon.data.PagePlanner.PageSizes;
 import io.etcdagent.daemon.etcd.EtcdException;
 import io.etcdagent.daemon.etcd.EtcdFailover;
 import io.etcdagent.daemon.etcd.LeaseId;
@@ -49,7 +49,7 @@ import org.junit.jupiter.api.Test;
 /** Reads data from a real etcd. */
 class DataReaderIT {
 
-    private static final Duration SOON = Duration.ofSeconds(20);
+    private static final Duration TIMEOUT = Duration.ofSeconds(20);
 
     private static LocalCluster cluster;
     private static TestConnections connections;
@@ -73,32 +73,32 @@ class DataReaderIT {
         return cluster.createMember(0);
     }
 
-    private static DataReader reader(Sizes sizes) {
+    private static DataReader reader(PageSizes sizes) {
         EtcdFailover members =
                 new EtcdFailover(() -> List.of(connections.to(member())), Duration.ofSeconds(30), System::nanoTime);
         return new DataReader(members, name -> connections.to(member()), sizes);
     }
 
-    private static Sizes pagesOf(int keys) {
-        return new Sizes(keys, keys, 1 << 20, 2 << 20);
+    private static PageSizes pageSize(int keys) {
+        return new PageSizes(keys, keys, 1 << 20, 2 << 20);
     }
 
     private static List<KeyView> keys(DataReader reader, KeysQuery query) throws Exception {
-        CollectedOutput output = new CollectedOutput();
+        RecordingOutput output = new RecordingOutput();
         reader.keys(query, output);
         return output.keys();
     }
 
-    private static KeysQuery under(String prefix) {
+    private static KeysQuery prefixQuery(String prefix) {
         return new KeysQuery(prefix.getBytes(UTF_8), 0, false, false, Integer.MAX_VALUE);
     }
 
-    private static byte[] decoded(String base64) {
+    private static byte[] decode(String base64) {
         return Base64.getDecoder().decode(base64);
     }
 
     @Test
-    void pagesOfAnySizeGiveWhatOnePageGives() throws Exception {
+    void keys_anyPageSize_returnsSameKeys() throws Exception {
         Random random = new Random(11);
         Map<byte[], byte[]> values = new TreeMap<>(Arrays::compareUnsigned);
         for (int i = 0; i < 700; i++) {
@@ -112,22 +112,22 @@ class DataReaderIT {
             writer.put(concat("/any/".getBytes(UTF_8), pair.getKey()), pair.getValue(), 0);
         }
         writer.flush();
-        List<KeyView> whole = keys(reader(pagesOf(100_000)), under("/any/"));
-        assertTrue(whole.size() > 500, whole.size() + " keys");
+        List<KeyView> expected = keys(reader(pageSize(100_000)), prefixQuery("/any/"));
+        assertTrue(expected.size() > 500, expected.size() + " keys");
         for (int size : new int[] {1, 2, 3, 7, 50, 699, 700}) {
-            assertEquals(whole, keys(reader(pagesOf(size)), under("/any/")), size + " keys a page");
+            assertEquals(expected, keys(reader(pageSize(size)), prefixQuery("/any/")), size + " keys a page");
         }
-        assertEquals(whole, keys(reader(Sizes.USUAL), under("/any/")));
+        assertEquals(expected, keys(reader(PageSizes.DEFAULT), prefixQuery("/any/")));
     }
 
     private static byte[] concat(byte[] first, byte[] second) {
-        byte[] both = Arrays.copyOf(first, first.length + second.length);
-        System.arraycopy(second, 0, both, first.length, second.length);
-        return both;
+        byte[] result = Arrays.copyOf(first, first.length + second.length);
+        System.arraycopy(second, 0, result, first.length, second.length);
+        return result;
     }
 
     @Test
-    void aKeyOfAnyBytesIsShownWithAllThatIsKnownOfIt() throws Exception {
+    void key_binaryName_returnsAllFields() throws Exception {
         byte[] key = {'/', 'b', 0, 1, (byte) 0xff, '"', '\\', '\n'};
         byte[] value = {0, (byte) 0x80, 27, '[', '2', 'J'};
         long lease = writer.grantLease(600);
@@ -136,8 +136,8 @@ class DataReaderIT {
         writer.put(key, value, lease);
         long modified = writer.flush();
 
-        CollectedOutput output = new CollectedOutput();
-        reader(Sizes.USUAL).key(new KeyQuery(key, 0, false, Integer.MAX_VALUE), output);
+        RecordingOutput output = new RecordingOutput();
+        reader(PageSizes.DEFAULT).key(new KeyQuery(key, 0, false, Integer.MAX_VALUE), output);
 
         String encoded = Base64.getEncoder().encodeToString(key);
         assertEquals(
@@ -151,13 +151,13 @@ class DataReaderIT {
                         Base64.getEncoder().encodeToString(value))),
                 output.keys());
 
-        CollectedOutput before = new CollectedOutput();
-        reader(Sizes.USUAL).key(new KeyQuery(key, created, false, Integer.MAX_VALUE), before);
+        RecordingOutput before = new RecordingOutput();
+        reader(PageSizes.DEFAULT).key(new KeyQuery(key, created, false, Integer.MAX_VALUE), before);
         assertEquals(List.of(new KeyView(encoded, created, created, 1, null, 0L, "")), before.keys());
     }
 
     @Test
-    void largeAndSmallValuesComeInPagesThatFit() throws Exception {
+    void keys_mixedValueSizes_fitPageLimit() throws Exception {
         byte[] large = new byte[1_400_000];
         new Random(3).nextBytes(large);
         for (int i = 0; i < 300; i++) {
@@ -172,50 +172,52 @@ class DataReaderIT {
         writer.flush();
 
         // The JSON parser does not accept longer strings.
-        int most = 5_000;
-        List<KeyView> keys = keys(reader(Sizes.USUAL), new KeysQuery("/sizes/".getBytes(UTF_8), 0, false, false, most));
+        int maxValueBytes = 5_000;
+        List<KeyView> keys = keys(
+                reader(PageSizes.DEFAULT), new KeysQuery("/sizes/".getBytes(UTF_8), 0, false, false, maxValueBytes));
         assertEquals(307, keys.size());
         for (KeyView key : keys.subList(300, 306)) {
-            assertArrayEquals(Arrays.copyOf(large, most), decoded(Objects.requireNonNull(key.value())));
+            assertArrayEquals(Arrays.copyOf(large, maxValueBytes), decode(Objects.requireNonNull(key.value())));
             assertEquals((Long) 1_400_000L, key.size());
         }
-        List<KeyView> cut = keys(reader(Sizes.USUAL), new KeysQuery("/sizes/b".getBytes(UTF_8), 0, true, false, 5));
-        assertEquals((Long) 1_400_000L, cut.get(0).size());
+        List<KeyView> truncated =
+                keys(reader(PageSizes.DEFAULT), new KeysQuery("/sizes/b".getBytes(UTF_8), 0, true, false, 5));
+        assertEquals((Long) 1_400_000L, truncated.get(0).size());
         assertArrayEquals(
                 Arrays.copyOf(large, 5),
-                decoded(Objects.requireNonNull(cut.get(0).value())));
+                decode(Objects.requireNonNull(truncated.get(0).value())));
     }
 
     @Test
-    void aPairThatIsLongerThanAPageMayBeIsToldWithoutItsValue() throws Exception {
+    void keys_valueExceedsPageLimit_omitsValue() throws Exception {
         writer.put("/long/a", "x");
         writer.put("/long/b", "y".repeat(9_000));
         writer.put("/long/c", "z");
         writer.flush();
-        List<KeyView> keys = keys(reader(new Sizes(16, 16, 1000, 4000)), under("/long/"));
+        List<KeyView> keys = keys(reader(new PageSizes(16, 16, 1000, 4000)), prefixQuery("/long/"));
         assertEquals(
                 Arrays.asList(1L, null, 1L), keys.stream().map(KeyView::size).toList());
         assertNull(keys.get(1).value());
     }
 
     @Test
-    void withoutValuesNoSizesAreTold() throws Exception {
+    void keys_keysOnly_omitsSizes() throws Exception {
         writer.put("/only/a", "x");
         writer.flush();
-        KeyView key = keys(reader(Sizes.USUAL), new KeysQuery("/only/".getBytes(UTF_8), 0, false, true, 0))
+        KeyView key = keys(reader(PageSizes.DEFAULT), new KeysQuery("/only/".getBytes(UTF_8), 0, false, true, 0))
                 .get(0);
         assertNull(key.size());
         assertNull(key.value());
     }
 
     @Test
-    void allOfAnAnswerIsOfOneRevisionWhateverIsWrittenMeanwhile() throws Exception {
+    void keys_concurrentWrites_readsOneRevision() throws Exception {
         writer.fill("/one/", 500, 10);
-        CollectedOutput output = new CollectedOutput(write -> {
+        RecordingOutput output = new RecordingOutput(write -> {
             writer.put("/one/000499", "changed").put("/one/zzz", "new");
             writer.flush();
         });
-        reader(pagesOf(20)).keys(under("/one/"), output);
+        reader(pageSize(20)).keys(prefixQuery("/one/"), output);
         List<KeyView> keys = output.keys();
         long revision = Objects.requireNonNull(output.lines().get(0).header()).revision();
         assertEquals(500, keys.size());
@@ -223,16 +225,16 @@ class DataReaderIT {
     }
 
     @Test
-    void aCompactionInTheMiddleIsAnErrorAndNoMixedAnswer() throws Exception {
+    void keys_compactedMidScan_failsWithoutTrailer() throws Exception {
         writer.fill("/compacted/", 500, 2_000);
-        CollectedOutput output = new CollectedOutput(write -> {
+        RecordingOutput output = new RecordingOutput(write -> {
             if (write == 1) {
                 writer.put("/compacted/zzz", "new");
                 writer.compact(writer.flush());
             }
         });
         EtcdException failure =
-                assertThrows(EtcdException.class, () -> reader(pagesOf(20)).keys(under("/compacted/"), output));
+                assertThrows(EtcdException.class, () -> reader(pageSize(20)).keys(prefixQuery("/compacted/"), output));
         assertEquals(EtcdException.Kind.COMPACTED, failure.kind());
         List<InspectLine> lines = output.lines();
         assertNotNull(lines.get(0).header());
@@ -240,45 +242,45 @@ class DataReaderIT {
     }
 
     @Test
-    void callToEtcdEndsWhenTheClientLeaves() throws Exception {
+    void keys_clientDisconnects_cancelsEtcdCall() throws Exception {
         writer.fill("/left/", 100, 10);
         member().pause();
         try {
-            CollectedOutput output = new CollectedOutput();
-            FutureTask<Boolean> read = task(() -> reader(Sizes.USUAL).keys(under("/left/"), output));
+            RecordingOutput output = new RecordingOutput();
+            FutureTask<Boolean> read = task(() -> reader(PageSizes.DEFAULT).keys(prefixQuery("/left/"), output));
             Thread reader = new Thread(read);
             reader.start();
-            Await.until("it waits for etcd", SOON, () -> reader.getState() == Thread.State.WAITING);
-            output.leave();
-            ExecutionException failed = assertThrows(ExecutionException.class, () -> read.get(60, TimeUnit.SECONDS));
-            EtcdException why = assertInstanceOf(EtcdException.class, failed.getCause());
-            assertEquals(EtcdException.Kind.UNREACHABLE, why.kind(), "it has waited until its deadline");
+            Await.until("it waits for etcd", TIMEOUT, () -> reader.getState() == Thread.State.WAITING);
+            output.disconnect();
+            ExecutionException failure = assertThrows(ExecutionException.class, () -> read.get(60, TimeUnit.SECONDS));
+            EtcdException cause = assertInstanceOf(EtcdException.class, failure.getCause());
+            assertEquals(EtcdException.Kind.UNREACHABLE, cause.kind(), "it has waited until its deadline");
         } finally {
             member().resume();
         }
     }
 
     /** A read on another thread. */
-    private interface Look {
-        void take() throws EtcdException, OutputGone, TooManyReads;
+    private interface ReadAction {
+        void run() throws EtcdException, ClientDisconnectedException, TooManyReadsException;
     }
 
-    private static FutureTask<Boolean> task(Look look) {
+    private static FutureTask<Boolean> task(ReadAction action) {
         return new FutureTask<>(() -> {
-            look.take();
+            action.run();
             return true;
         });
     }
 
     @Test
-    void tablesHaveTheSizesOfTheirKeysAndValues() throws Exception {
+    void tables_sumKeyAndValueSizes() throws Exception {
         writer.put("/t/a/1", "xx")
                 .put("/t/a/2", "yyyy")
                 .put("/t/b/c/1", "z".repeat(100))
                 .put("/t/d", "");
         long revision = writer.flush();
-        CollectedOutput output = new CollectedOutput();
-        reader(pagesOf(2)).tables(new TablesQuery("/t/".getBytes(UTF_8), 2, 0, false), output);
+        RecordingOutput output = new RecordingOutput();
+        reader(pageSize(2)).tables(new TablesQuery("/t/".getBytes(UTF_8), 2, 0, false), output);
 
         List<TableView> tables = new ArrayList<>();
         output.lines().forEach(line -> {
@@ -295,26 +297,26 @@ class DataReaderIT {
                 tables);
     }
 
-    private static TableView table(String prefix, int depth, long keys, long bytes, long newest) {
+    private static TableView table(String prefix, int depth, long keys, long bytes, long maxModRevision) {
         return new TableView(
-                Base64.getEncoder().encodeToString(prefix.getBytes(UTF_8)), depth, keys, bytes, newest, null);
+                Base64.getEncoder().encodeToString(prefix.getBytes(UTF_8)), depth, keys, bytes, maxModRevision, null);
     }
 
     @Test
-    void leasesAreToldWithTheirKeysAndWithoutTheLeaderByTheirIdsOnly() throws Exception {
+    void leases_includeDetailsUnlessSerializable() throws Exception {
         long lease = writer.grantLease(500);
         writer.put("/leased".getBytes(UTF_8), "x".getBytes(UTF_8), lease);
         writer.flush();
-        LeaseView told = lease(lease, false);
-        assertEquals((Long) 500L, told.grantedSeconds());
-        assertTrue(Objects.requireNonNull(told.remainingSeconds()) > 400, told::toString);
-        assertEquals(List.of(Base64.getEncoder().encodeToString("/leased".getBytes(UTF_8))), told.keys());
+        LeaseView view = lease(lease, false);
+        assertEquals((Long) 500L, view.grantedSeconds());
+        assertTrue(Objects.requireNonNull(view.remainingSeconds()) > 400, view::toString);
+        assertEquals(List.of(Base64.getEncoder().encodeToString("/leased".getBytes(UTF_8))), view.keys());
         assertNull(lease(lease, true).grantedSeconds());
     }
 
     private static LeaseView lease(long id, boolean stale) throws Exception {
-        CollectedOutput output = new CollectedOutput();
-        reader(Sizes.USUAL).leases(stale, output);
+        RecordingOutput output = new RecordingOutput();
+        reader(PageSizes.DEFAULT).leases(stale, output);
         InspectHeader head = Objects.requireNonNull(output.lines().get(0).header());
         assertEquals(stale, head.stale());
         for (InspectLine line : output.lines()) {
@@ -326,17 +328,18 @@ class DataReaderIT {
     }
 
     @Test
-    void everyChangeIsWrittenOnceAndInOrderUntilTheClientLeaves() throws Exception {
-        CollectedOutput output = new CollectedOutput();
+    void watch_streamsChangesInOrderUntilDisconnect() throws Exception {
+        RecordingOutput output = new RecordingOutput();
         FutureTask<Boolean> watch =
-                task(() -> reader(Sizes.USUAL).watch(new WatchQuery("/w/".getBytes(UTF_8), 0, 3), output));
+                task(() -> reader(PageSizes.DEFAULT).watch(new WatchQuery("/w/".getBytes(UTF_8), 0, 3), output));
         new Thread(watch).start();
-        Await.until("the watch has begun", SOON, () -> output.lines().size() == 1);
+        Await.until("the watch has begun", TIMEOUT, () -> output.lines().size() == 1);
         long put = writer.put("/w/a", "value").flush();
-        long other = writer.put("/elsewhere", "value").flush();
+        long unrelated = writer.put("/elsewhere", "value").flush();
         long deleted = writer.delete("/w/a".getBytes(UTF_8));
-        assertTrue(put < other && other < deleted);
-        List<InspectLine> lines = Await.until("both are told", SOON, output::lines, told -> told.size() == 3);
+        assertTrue(put < unrelated && unrelated < deleted);
+        List<InspectLine> lines =
+                Await.until("both are told", TIMEOUT, output::lines, received -> received.size() == 3);
         var first = Objects.requireNonNull(lines.get(1).event());
         var second = Objects.requireNonNull(lines.get(2).event());
         String key = Base64.getEncoder().encodeToString("/w/a".getBytes(UTF_8));
@@ -347,37 +350,37 @@ class DataReaderIT {
         assertEquals(EventKind.DELETE, second.kind());
         assertEquals(new KeyView(key, 0, deleted, 0, null, null, null), second.key());
 
-        output.leave();
+        output.disconnect();
         assertThrows(ExecutionException.class, () -> watch.get(60, TimeUnit.SECONDS));
         Await.until(
                 "etcd has no watch any more",
-                SOON,
+                TIMEOUT,
                 () -> member().metric("etcd_debugging_mvcc_watcher_total", ""),
                 watchers -> watchers == 0);
     }
 
     /** Each answer needs memory while it is written, so their number is limited. */
     @Test
-    void numberOfAnswersAtATimeIsLimited() throws Exception {
+    void keys_tooManyConcurrentReads_isRejected() throws Exception {
         writer.put("/few", "x").flush();
-        DataReader reader = reader(Sizes.USUAL);
+        DataReader reader = reader(PageSizes.DEFAULT);
         CountDownLatch writing = new CountDownLatch(3);
-        CountDownLatch goOn = new CountDownLatch(1);
+        CountDownLatch release = new CountDownLatch(1);
         List<FutureTask<Boolean>> reads = new ArrayList<>();
         for (int i = 0; i < 3; i++) {
-            reads.add(task(() -> reader.keys(under("/few"), new CollectedOutput(write -> {
+            reads.add(task(() -> reader.keys(prefixQuery("/few"), new RecordingOutput(write -> {
                 writing.countDown();
-                await(goOn);
+                await(release);
             }))));
             new Thread(reads.get(i)).start();
         }
         assertTrue(writing.await(60, TimeUnit.SECONDS));
-        assertThrows(TooManyReads.class, () -> reader.keys(under("/few"), new CollectedOutput()));
-        goOn.countDown();
+        assertThrows(TooManyReadsException.class, () -> reader.keys(prefixQuery("/few"), new RecordingOutput()));
+        release.countDown();
         for (FutureTask<Boolean> read : reads) {
             assertTrue(read.get(60, TimeUnit.SECONDS));
         }
-        assertEquals(1, keys(reader, under("/few")).size());
+        assertEquals(1, keys(reader, prefixQuery("/few")).size());
     }
 
     private static void await(CountDownLatch latch) {

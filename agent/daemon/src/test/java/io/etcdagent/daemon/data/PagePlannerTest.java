@@ -5,7 +5,7 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import io.etcdagent.daemon.data.PagePlanner.Sizes;
+import io.etcdagent.daemon.data.PagePlanner.PageSizes;
 import io.etcdagent.daemon.etcd.KeyPage;
 import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
@@ -19,66 +19,66 @@ import org.junit.jupiter.api.Test;
 /** Runs the planner against a store in memory, which answers like etcd. */
 class PagePlannerTest {
 
-    private static final byte[] NOTHING = {};
-    private static final int BYTES_OF_A_KEY = 100;
+    private static final byte[] EMPTY = {};
+    private static final int BYTES_PER_KEY = 100;
 
     /** The result of a scan. */
-    private record Scanned(List<byte[]> keys, int pages, long counted) {}
+    private record ScanResult(List<byte[]> keys, int pages, long keysCounted) {}
 
-    private static Scanned scan(NavigableSet<byte[]> store, byte[] prefix, Sizes sizes) {
-        PagePlanner plan = plannerOf(prefix, sizes);
+    private static ScanResult scan(NavigableSet<byte[]> store, byte[] prefix, PageSizes sizes) {
+        PagePlanner planner = newPlanner(prefix, sizes);
         List<byte[]> keys = new ArrayList<>();
         int pages = 0;
-        long counted = 0;
-        while (!plan.done()) {
-            NavigableSet<byte[]> block = between(store, plan.from(), plan.blockEnd());
-            List<byte[]> page = block.stream().limit(plan.limit()).toList();
+        long keysCounted = 0;
+        while (!planner.done()) {
+            NavigableSet<byte[]> block = range(store, planner.from(), planner.blockEnd());
+            List<byte[]> page = block.stream().limit(planner.limit()).toList();
             keys.addAll(page);
             pages++;
-            counted += block.size();
+            keysCounted += block.size();
             assertTrue(pages < 100_000, "it does not come to an end");
-            byte[] first = page.isEmpty() ? NOTHING : page.get(0);
-            byte[] last = page.isEmpty() ? NOTHING : page.get(page.size() - 1);
-            plan.pageRead(
-                    page.size(), first, last, page.size() * BYTES_OF_A_KEY, block.size() > page.size(), block.size());
+            byte[] first = page.isEmpty() ? EMPTY : page.get(0);
+            byte[] last = page.isEmpty() ? EMPTY : page.get(page.size() - 1);
+            planner.recordPage(
+                    page.size(), first, last, page.size() * BYTES_PER_KEY, block.size() > page.size(), block.size());
         }
-        return new Scanned(keys, pages, counted);
+        return new ScanResult(keys, pages, keysCounted);
     }
 
-    private static PagePlanner plannerOf(byte[] prefix, Sizes sizes) {
+    private static PagePlanner newPlanner(byte[] prefix, PageSizes sizes) {
         byte[] from = prefix.length == 0 ? PagePlanner.ZERO : prefix;
         return new PagePlanner(from, KeyPage.endOf(prefix), sizes);
     }
 
-    private static NavigableSet<byte[]> between(NavigableSet<byte[]> store, byte[] from, byte[] end) {
-        return PagePlanner.isNone(end) ? store.tailSet(from, true) : store.subSet(from, true, end, false);
+    private static NavigableSet<byte[]> range(NavigableSet<byte[]> store, byte[] from, byte[] end) {
+        return PagePlanner.isUnbounded(end) ? store.tailSet(from, true) : store.subSet(from, true, end, false);
     }
 
-    private static void assertAll(NavigableSet<byte[]> expected, Scanned scanned) {
-        assertEquals(expected.size(), scanned.keys().size());
-        int at = 0;
+    private static void assertScannedKeys(NavigableSet<byte[]> expected, ScanResult result) {
+        assertEquals(expected.size(), result.keys().size());
+        int index = 0;
         for (byte[] key : expected) {
-            assertArrayEquals(key, scanned.keys().get(at++));
+            assertArrayEquals(key, result.keys().get(index++));
         }
     }
 
-    private static Sizes pages(int first, int most) {
-        return new Sizes(first, most, 1 << 20, 4 << 20);
+    private static PageSizes pages(int initialKeys, int maxKeys) {
+        return new PageSizes(initialKeys, maxKeys, 1 << 20, 4 << 20);
     }
 
     @Test
-    void whateverTheKeysAndThePagesEveryKeyComesOnceAndInOrder() {
+    void scan_randomKeysAndPageSizes_returnsEachKeyOnceInOrder() {
         Random random = new Random(7);
         for (int round = 0; round < 300; round++) {
             NavigableSet<byte[]> store = randomKeys(random, 1 + random.nextInt(300));
-            int most = 1 + random.nextInt(40);
-            Sizes sizes = pages(1 + random.nextInt(most), most);
+            int maxKeys = 1 + random.nextInt(40);
+            PageSizes sizes = pages(1 + random.nextInt(maxKeys), maxKeys);
             byte[] prefix = randomPrefix(random, store);
-            NavigableSet<byte[]> wanted = new TreeSet<>(store);
-            wanted.removeIf(key ->
+            NavigableSet<byte[]> expected = new TreeSet<>(store);
+            expected.removeIf(key ->
                     key.length < prefix.length || !Arrays.equals(key, 0, prefix.length, prefix, 0, prefix.length));
 
-            assertAll(wanted, scan(store, prefix, sizes));
+            assertScannedKeys(expected, scan(store, prefix, sizes));
         }
     }
 
@@ -87,12 +87,12 @@ class PagePlannerTest {
      * ends.
      */
     private static NavigableSet<byte[]> randomKeys(Random random, int count) {
-        byte[] letters = {0, 1, 'a', 'b', '/', (byte) 0xfe, (byte) 0xff};
+        byte[] alphabet = {0, 1, 'a', 'b', '/', (byte) 0xfe, (byte) 0xff};
         NavigableSet<byte[]> keys = new TreeSet<>(Arrays::compareUnsigned);
         for (int i = 0; i < count; i++) {
             byte[] key = new byte[1 + random.nextInt(12)];
-            for (int at = 0; at < key.length; at++) {
-                key[at] = letters[random.nextInt(letters.length)];
+            for (int index = 0; index < key.length; index++) {
+                key[index] = alphabet[random.nextInt(alphabet.length)];
             }
             keys.add(key);
         }
@@ -105,11 +105,11 @@ class PagePlannerTest {
     }
 
     @Test
-    void anEmptySpanTakesOnePage() {
-        NavigableSet<byte[]> none = new TreeSet<>(Arrays::compareUnsigned);
-        Scanned scanned = scan(none, NOTHING, pages(16, 64));
-        assertEquals(0, scanned.keys().size());
-        assertEquals(1, scanned.pages());
+    void scan_emptyRange_takesOnePage() {
+        NavigableSet<byte[]> emptyStore = new TreeSet<>(Arrays::compareUnsigned);
+        ScanResult result = scan(emptyStore, EMPTY, pages(16, 64));
+        assertEquals(0, result.keys().size());
+        assertEquals(1, result.pages());
     }
 
     /**
@@ -117,33 +117,36 @@ class PagePlannerTest {
      * the time would grow with the square of the number of keys.
      */
     @Test
-    void etcdWalksOverEachKeyOnlyAFewTimes() {
-        for (String form : List.of("/bench/%09d", "/registry/pods/ns-%04d/pod-%d")) {
+    void scan_largeRange_keepsEtcdCountingLinear() {
+        for (String keyFormat : List.of("/bench/%09d", "/registry/pods/ns-%04d/pod-%d")) {
             NavigableSet<byte[]> store = new TreeSet<>(Arrays::compareUnsigned);
             for (int i = 0; i < 20_000; i++) {
-                store.add(form.formatted(form.contains("ns-") ? new Object[] {i % 500, i} : new Object[] {i})
+                store.add(keyFormat
+                        .formatted(keyFormat.contains("ns-") ? new Object[] {i % 500, i} : new Object[] {i})
                         .getBytes(StandardCharsets.UTF_8));
             }
-            Scanned scanned = scan(store, NOTHING, pages(16, 1000));
+            ScanResult result = scan(store, EMPTY, pages(16, 1000));
 
-            assertAll(store, scanned);
-            assertTrue(scanned.counted() < 12L * store.size(), form + " was counted " + scanned.counted() + " times");
-            assertTrue(scanned.pages() < 300, form + " took " + scanned.pages() + " pages");
+            assertScannedKeys(store, result);
+            assertTrue(
+                    result.keysCounted() < 12L * store.size(),
+                    keyFormat + " was counted " + result.keysCounted() + " times");
+            assertTrue(result.pages() < 300, keyFormat + " took " + result.pages() + " pages");
         }
     }
 
     @Test
-    void pagesBecomeSmallerWhereValuesAreLargeAndGrowStepByStep() {
-        Sizes sizes = new Sizes(16, 2048, 1000, 4000);
-        PagePlanner plan = plannerOf(NOTHING, sizes);
+    void limit_adaptsToValueSizes() {
+        PageSizes sizes = new PageSizes(16, 2048, 1000, 4000);
+        PagePlanner planner = newPlanner(EMPTY, sizes);
         byte[] key = {'k'};
-        assertEquals(16, plan.limit());
-        plan.pageRead(16, key, key, 16, true, 1_000_000);
-        assertEquals(64, plan.limit());
-        plan.pageRead(64, key, key, 64 * 100, true, 1_000_000);
-        assertEquals(10, plan.limit());
-        assertTrue(plan.shrink());
-        assertEquals(1, plan.limit());
-        assertFalse(plan.shrink());
+        assertEquals(16, planner.limit());
+        planner.recordPage(16, key, key, 16, true, 1_000_000);
+        assertEquals(64, planner.limit());
+        planner.recordPage(64, key, key, 64 * 100, true, 1_000_000);
+        assertEquals(10, planner.limit());
+        assertTrue(planner.shrink());
+        assertEquals(1, planner.limit());
+        assertFalse(planner.shrink());
     }
 }

@@ -5,7 +5,7 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import io.etcdagent.daemon.data.SnapshotFile.TakenSnapshot;
+import io.etcdagent.daemon.data.SnapshotFile.VerifiedSnapshot;
 import io.etcdagent.daemon.etcd.EtcdConnection;
 import io.etcdagent.daemon.etcd.EtcdConnection.SnapshotReceiver;
 import io.etcdagent.daemon.etcd.EtcdException;
@@ -38,8 +38,8 @@ import org.junit.jupiter.api.io.TempDir;
 
 class SnapshotFileIT {
 
-    private static final Duration DEADLINE = Duration.ofSeconds(30);
-    private static final Duration PROGRESS = Duration.ofSeconds(10);
+    private static final Duration TIMEOUT = Duration.ofSeconds(30);
+    private static final Duration IDLE_TIMEOUT = Duration.ofSeconds(10);
 
     /** Enough data to need many parts, and to exceed gRPC's flow control window many times. */
     private static final int VALUES = 60;
@@ -47,7 +47,7 @@ class SnapshotFileIT {
     private static LocalCluster cluster;
     private static TestConnections connections;
     private static EtcdProcess member;
-    private static long written;
+    private static long lastRevision;
 
     @TempDir
     private Path directory;
@@ -59,8 +59,8 @@ class SnapshotFileIT {
         member = cluster.createMember(0);
         String value = "x".repeat(250_000);
         for (int i = 0; i < VALUES; i++) {
-            written = connection()
-                    .commit(Transaction.begin().put("/snapshot/" + i, value), DEADLINE)
+            lastRevision = connection()
+                    .commit(Transaction.begin().put("/snapshot/" + i, value), TIMEOUT)
                     .revision();
         }
     }
@@ -79,39 +79,40 @@ class SnapshotFileIT {
         return directory.resolve("etcd.db");
     }
 
-    private List<String> names() throws IOException {
+    private List<String> fileNames() throws IOException {
         try (Stream<Path> files = Files.list(directory)) {
             return files.map(path -> path.getFileName().toString()).toList();
         }
     }
 
-    private TakenSnapshot take(EtcdConnection from) throws SnapshotException {
-        return new SnapshotFile(file()).take(from, DEADLINE, PROGRESS, () -> {});
+    private VerifiedSnapshot take(EtcdConnection connection) throws SnapshotException {
+        return new SnapshotFile(file()).take(connection, TIMEOUT, IDLE_TIMEOUT, () -> {});
     }
 
-    private void assertRefused(String words, UnaryOperator<SnapshotReceiver> between) throws IOException {
-        SnapshotException refused =
-                assertThrows(SnapshotException.class, () -> take(TamperedConnection.of(connection(), between)));
-        assertEquals(List.of(), names(), "a failed snapshot leaves nothing");
-        assertTrue(refused.getMessage().contains(words), refused.getMessage());
+    private void assertRejected(String expectedMessage, UnaryOperator<SnapshotReceiver> tamper) throws IOException {
+        SnapshotException failure =
+                assertThrows(SnapshotException.class, () -> take(TamperedConnection.of(connection(), tamper)));
+        assertEquals(List.of(), fileNames(), "a failed snapshot leaves nothing");
+        assertTrue(failure.getMessage().contains(expectedMessage), failure.getMessage());
     }
 
     @Test
-    void etcdsOwnToolAcceptsTheSnapshot() throws Exception {
-        AtomicInteger parts = new AtomicInteger();
-        TakenSnapshot taken = new SnapshotFile(file()).take(connection(), DEADLINE, PROGRESS, parts::incrementAndGet);
+    void take_producesFileThatEtcdctlRestores() throws Exception {
+        AtomicInteger chunks = new AtomicInteger();
+        VerifiedSnapshot snapshot =
+                new SnapshotFile(file()).take(connection(), TIMEOUT, IDLE_TIMEOUT, chunks::incrementAndGet);
 
-        assertEquals(List.of("etcd.db"), names());
-        assertEquals(file(), taken.path());
-        assertEquals(Files.size(file()), taken.bytes());
-        assertEquals(32, taken.bytes() % 512);
-        assertTrue(parts.get() > VALUES, parts::toString);
+        assertEquals(List.of("etcd.db"), fileNames());
+        assertEquals(file(), snapshot.path());
+        assertEquals(Files.size(file()), snapshot.bytes());
+        assertEquals(32, snapshot.bytes() % 512);
+        assertTrue(chunks.get() > VALUES, chunks::toString);
         assertEquals("rw-------", PosixFilePermissions.toString(Files.getPosixFilePermissions(file())));
         assertEquals(
-                taken.sha256(),
+                snapshot.sha256(),
                 Commands.run(List.of("sha256sum", file().toString())).substring(0, 64));
 
-        String told = Commands.run(List.of(
+        String status = Commands.run(List.of(
                 "env",
                 "ETCDCTL_API=3",
                 EtcdBinaries.etcdctl().toString(),
@@ -119,7 +120,7 @@ class SnapshotFileIT {
                 "status",
                 file().toString(),
                 "--write-out=fields"));
-        assertTrue(told.contains("\"Revision\" : " + written), told);
+        assertTrue(status.contains("\"Revision\" : " + lastRevision), status);
         Path restored = directory.resolve("restored");
         Commands.run(List.of(
                 "env",
@@ -133,106 +134,106 @@ class SnapshotFileIT {
     }
 
     @Test
-    void aSnapshotThatLacksSomethingOrHasMoreIsRefused() throws IOException {
-        assertRefused("is not valid and was deleted: it has ", to -> (bytes, remaining) -> {
+    void take_missingOrExtraBytes_isRejected() throws IOException {
+        assertRejected("is not valid and was deleted: it has ", receiver -> (bytes, remaining) -> {
             if (remaining > 0) {
-                to.take(bytes, remaining);
+                receiver.take(bytes, remaining);
             }
         });
-        assertRefused("plus the 32 of their SHA-256", to -> (bytes, remaining) -> {
+        assertRejected("plus the 32 of their SHA-256", receiver -> (bytes, remaining) -> {
             if (bytes.remaining() != 32) {
-                to.take(bytes, remaining);
+                receiver.take(bytes, remaining);
             }
         });
-        assertRefused("it has ", to -> (bytes, remaining) -> {
+        assertRejected("it has ", receiver -> (bytes, remaining) -> {
             int length = bytes.remaining();
-            to.take(bytes, remaining);
+            receiver.take(bytes, remaining);
             if (length == 32) {
-                to.take(ByteBuffer.wrap(new byte[] {1}), 0);
+                receiver.take(ByteBuffer.wrap(new byte[] {1}), 0);
             }
         });
-        int[] parts = {0};
-        assertRefused("bytes are still to come, after", to -> (bytes, remaining) -> {
-            if (++parts[0] != 3) {
-                to.take(bytes, remaining);
+        int[] chunks = {0};
+        assertRejected("bytes are still to come, after", receiver -> (bytes, remaining) -> {
+            if (++chunks[0] != 3) {
+                receiver.take(bytes, remaining);
             }
         });
-        assertEquals(4, parts[0], "it is refused when the third part is missed");
+        assertEquals(4, chunks[0], "it is refused when the third part is missed");
     }
 
     @Test
-    void oneFlippedBitIsRefusedWhereverItIs() throws IOException {
-        int[] parts = {0};
-        assertRefused("its SHA-256 is ", to -> (bytes, remaining) -> {
+    void take_flippedBit_isRejected() throws IOException {
+        int[] chunks = {0};
+        assertRejected("its SHA-256 is ", receiver -> (bytes, remaining) -> {
             ByteBuffer copy = ByteBuffer.allocate(bytes.remaining()).put(bytes).flip();
-            if (++parts[0] == 5) {
+            if (++chunks[0] == 5) {
                 copy.put(100, (byte) (copy.get(100) ^ 4));
             }
-            to.take(copy, remaining);
+            receiver.take(copy, remaining);
         });
-        assertRefused("its SHA-256 is ", to -> (bytes, remaining) -> {
+        assertRejected("its SHA-256 is ", receiver -> (bytes, remaining) -> {
             ByteBuffer copy = ByteBuffer.allocate(bytes.remaining()).put(bytes).flip();
             if (copy.remaining() == 32) {
                 copy.put(31, (byte) (copy.get(31) ^ 4));
             }
-            to.take(copy, remaining);
+            receiver.take(copy, remaining);
         });
     }
 
     /** The second file looks like a backend file that had lost its end before etcd read it. */
     @Test
-    void incompleteBackendFileIsRefusedEvenWithTheCorrectDigest() throws Exception {
-        assertRefused("no meta page is valid", onlyWithItsDigest(Optional.of(new byte[8192])));
-        assertRefused("its meta page lists ", onlyWithItsDigest(Optional.empty()));
+    void take_invalidDatabaseWithValidDigest_isRejected() throws Exception {
+        assertRejected("no meta page is valid", withValidDigest(Optional.of(new byte[8192])));
+        assertRejected("its meta page lists ", withValidDigest(Optional.empty()));
     }
 
     /**
      * Sends these bytes, or else the first part of what etcd sends, followed by the correct digest and nothing more.
      */
-    private static UnaryOperator<SnapshotReceiver> onlyWithItsDigest(Optional<byte[]> other) throws Exception {
+    private static UnaryOperator<SnapshotReceiver> withValidDigest(Optional<byte[]> content) throws Exception {
         MessageDigest digest = MessageDigest.getInstance("SHA-256");
         boolean[] sent = {false};
-        return to -> (bytes, remaining) -> {
+        return receiver -> (bytes, remaining) -> {
             if (!sent[0]) {
                 sent[0] = true;
-                ByteBuffer first = other.map(ByteBuffer::wrap).orElse(bytes);
+                ByteBuffer first = content.map(ByteBuffer::wrap).orElse(bytes);
                 digest.update(first.duplicate());
-                to.take(first, 0);
-                to.take(ByteBuffer.wrap(digest.digest()), 0);
+                receiver.take(first, 0);
+                receiver.take(ByteBuffer.wrap(digest.digest()), 0);
             }
         };
     }
 
     @Test
-    void aFileThatIsThereIsNotWrittenOver() throws IOException {
+    void take_fileExists_doesNotOverwrite() throws IOException {
         Files.writeString(file(), "mine");
-        SnapshotException refused = assertThrows(SnapshotException.class, () -> take(connection()));
-        assertTrue(refused.getMessage().contains("already exists"), refused.getMessage());
+        SnapshotException failure = assertThrows(SnapshotException.class, () -> take(connection()));
+        assertTrue(failure.getMessage().contains("already exists"), failure.getMessage());
         assertEquals("mine", Files.readString(file()));
     }
 
     @Test
-    void partFileOfAnEarlierAttemptIsReplacedAndLinksAreNotFollowed() throws Exception {
-        Path elsewhere = Files.writeString(directory.resolve("elsewhere"), "not ours");
-        Files.createSymbolicLink(directory.resolve("etcd.db.part"), elsewhere);
+    void take_stalePartFile_isReplacedWithoutFollowingLink() throws Exception {
+        Path linkTarget = Files.writeString(directory.resolve("elsewhere"), "not ours");
+        Files.createSymbolicLink(directory.resolve("etcd.db.part"), linkTarget);
         take(connection());
-        assertEquals("not ours", Files.readString(elsewhere));
+        assertEquals("not ours", Files.readString(linkTarget));
         assertFalse(Files.exists(directory.resolve("etcd.db.part")));
     }
 
     @Test
-    void aMemberThatFallsSilentIsGivenUpAfterTheTimeForProgressOrForTheWhole() throws IOException {
-        assertGivenUp("no data was received for 1 s", DEADLINE, Duration.ofSeconds(1));
-        assertGivenUp("it took too long", Duration.ofSeconds(1), PROGRESS);
+    void take_memberStalls_timesOut() throws IOException {
+        assertTimesOut("no data was received for 1 s", TIMEOUT, Duration.ofSeconds(1));
+        assertTimesOut("it took too long", Duration.ofSeconds(1), IDLE_TIMEOUT);
     }
 
-    private void assertGivenUp(String words, Duration whole, Duration progress) throws IOException {
+    private void assertTimesOut(String expectedMessage, Duration timeout, Duration idleTimeout) throws IOException {
         try {
             SnapshotException failure = assertThrows(
                     SnapshotException.class,
-                    () -> new SnapshotFile(file()).take(connection(), whole, progress, () -> member.pause()));
-            assertTrue(failure.getMessage().contains(words), failure.getMessage());
-            assertEquals(List.of(), names());
+                    () -> new SnapshotFile(file()).take(connection(), timeout, idleTimeout, () -> member.pause()));
+            assertTrue(failure.getMessage().contains(expectedMessage), failure.getMessage());
+            assertEquals(List.of(), fileNames());
         } finally {
             member.resume();
         }
@@ -240,45 +241,46 @@ class SnapshotFileIT {
 
     /** The agent's heap is smaller than many backend files. */
     @Test
-    void memberSendsNoFasterThanTheReceiverTakes() throws Exception {
-        CountDownLatch begun = new CountDownLatch(1);
-        CountDownLatch goOn = new CountDownLatch(1);
-        String sent = "etcd_network_client_grpc_sent_bytes_total";
-        double before = member.metric(sent, "");
-        FutureTask<TakenSnapshot> taking =
-                new FutureTask<>(() -> new SnapshotFile(file()).take(connection(), DEADLINE, PROGRESS, () -> {
-                    begun.countDown();
+    void take_slowReceiver_appliesBackpressure() throws Exception {
+        CountDownLatch started = new CountDownLatch(1);
+        CountDownLatch release = new CountDownLatch(1);
+        String sentBytesMetric = "etcd_network_client_grpc_sent_bytes_total";
+        double before = member.metric(sentBytesMetric, "");
+        FutureTask<VerifiedSnapshot> task =
+                new FutureTask<>(() -> new SnapshotFile(file()).take(connection(), TIMEOUT, IDLE_TIMEOUT, () -> {
+                    started.countDown();
                     try {
-                        goOn.await();
+                        release.await();
                     } catch (InterruptedException e) {
                         Thread.currentThread().interrupt();
                     }
                 }));
-        new Thread(taking).start();
-        assertTrue(begun.await(DEADLINE.toSeconds(), TimeUnit.SECONDS));
+        new Thread(task).start();
+        assertTrue(started.await(TIMEOUT.toSeconds(), TimeUnit.SECONDS));
         double[] last = {-1};
-        double stuck = Await.until(
+        double sentBytes = Await.until(
                 "the member sends no more",
-                DEADLINE,
+                TIMEOUT,
                 () -> {
-                    double seen = member.metric(sent, "") - before;
-                    boolean same = seen == last[0];
-                    last[0] = seen;
+                    double value = member.metric(sentBytesMetric, "") - before;
+                    boolean unchanged = value == last[0];
+                    last[0] = value;
                     TimeUnit.MILLISECONDS.sleep(300);
-                    return same ? seen : -1.0;
+                    return unchanged ? value : -1.0;
                 },
-                seen -> seen > 0);
-        assertTrue(stuck < 6_000_000, "the member has sent " + stuck + " bytes to a receiver that took one part");
-        goOn.countDown();
-        assertEquals(file(), taking.get(DEADLINE.toSeconds(), TimeUnit.SECONDS).path());
+                value -> value > 0);
+        assertTrue(
+                sentBytes < 6_000_000, "the member has sent " + sentBytes + " bytes to a receiver that took one part");
+        release.countDown();
+        assertEquals(file(), task.get(TIMEOUT.toSeconds(), TimeUnit.SECONDS).path());
     }
 
     @Test
-    void cancelledSnapshotEndsAtTheMemberToo() throws Exception {
+    void snapshot_receiverFails_cancelsCallOnMember() throws Exception {
         String call = "grpc_method=\"Snapshot\"";
         Await.until(
                 "the calls before it have ended at the member",
-                DEADLINE,
+                TIMEOUT,
                 () -> member.metric("grpc_server_started_total", call)
                         == member.metric("grpc_server_handled_total", call));
         double before = member.metric("grpc_server_handled_total", call);
@@ -290,13 +292,13 @@ class SnapshotFileIT {
                                 (bytes, remaining) -> {
                                     throw diskFull;
                                 },
-                                DEADLINE,
-                                PROGRESS));
+                                TIMEOUT,
+                                IDLE_TIMEOUT));
         assertEquals(diskFull, thrown);
         Await.until(
                 "the call has ended at the member",
-                DEADLINE,
+                TIMEOUT,
                 () -> member.metric("grpc_server_handled_total", call),
-                (Double seen) -> seen == before + 1);
+                (Double value) -> value == before + 1);
     }
 }

@@ -11,16 +11,16 @@ final class TamperedConnection {
 
     private TamperedConnection() {}
 
-    static EtcdConnection of(EtcdConnection real, UnaryOperator<SnapshotReceiver> between) {
+    static EtcdConnection of(EtcdConnection delegate, UnaryOperator<SnapshotReceiver> tamper) {
         return (EtcdConnection) Proxy.newProxyInstance(
                 EtcdConnection.class.getClassLoader(),
                 new Class<?>[] {EtcdConnection.class},
                 (proxy, method, arguments) -> {
                     if (arguments != null && arguments[0] instanceof SnapshotReceiver receiver) {
-                        arguments[0] = between.apply(receiver);
+                        arguments[0] = tamper.apply(receiver);
                     }
                     try {
-                        return method.invoke(real, arguments);
+                        return method.invoke(delegate, arguments);
                     } catch (InvocationTargetException e) {
                         throw e.getCause();
                     }

@@ -6,7 +6,7 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.api.Samples;
-import io.etcdagent.daemon.data.OutputGone;
+import io.etcdagent.daemon.data.ClientDisconnectedException;
 import io.netty.buffer.ByteBuf;
 import io.netty.buffer.Unpooled;
 import io.netty.channel.embedded.EmbeddedChannel;
@@ -98,7 +98,7 @@ class NastyClientsTest {
                     output.write(chunk, 0, chunk.length);
                     written.addAndGet(chunk.length);
                 }
-            } catch (OutputGone e) {
+            } catch (ClientDisconnectedException e) {
                 disconnectReason.complete(String.valueOf(e.getMessage()));
                 throw e;
             }

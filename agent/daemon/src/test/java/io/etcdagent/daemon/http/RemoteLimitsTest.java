@@ -154,7 +154,7 @@ class RemoteLimitsTest {
         server().api.onQuery = output -> {
             output.write("begun\n".getBytes(StandardCharsets.US_ASCII), 0, 6);
             if (server().api.queries.remove() instanceof WatchQuery) {
-                output.whenGone(disconnected::countDown);
+                output.onDisconnect(disconnected::countDown);
                 UnixListenerFixture.await(release);
             }
         };

@@ -9,8 +9,8 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.api.FakeAgentApi;
 import io.etcdagent.daemon.api.Samples;
+import io.etcdagent.daemon.data.ClientDisconnectedException;
 import io.etcdagent.daemon.data.Output;
-import io.etcdagent.daemon.data.OutputGone;
 import io.etcdagent.protocol.OperationEvent;
 import io.etcdagent.protocol.json.Messages;
 import java.time.Duration;
@@ -54,7 +54,7 @@ class StreamsTest {
         return subscription;
     }
 
-    private static void write(Output output, String text) throws OutputGone {
+    private static void write(Output output, String text) throws ClientDisconnectedException {
         byte[] bytes = text.getBytes(UTF_8);
         output.write(bytes, 0, bytes.length);
     }
@@ -212,7 +212,7 @@ class StreamsTest {
         AtomicInteger callbacks = new AtomicInteger();
         AtomicInteger requests = new AtomicInteger();
         server.api.onQuery = output -> {
-            output.whenGone(callbacks::incrementAndGet);
+            output.onDisconnect(callbacks::incrementAndGet);
             throw ProblemType.COMPACTED.toException("refused as number " + requests.incrementAndGet() + "!");
         };
         RawClient client = server.connect();
@@ -222,7 +222,7 @@ class StreamsTest {
         assertEquals(200, callbacks.get());
         CountDownLatch disconnected = new CountDownLatch(1);
         server.api.onQuery = output -> {
-            output.whenGone(disconnected::countDown);
+            output.onDisconnect(disconnected::countDown);
             write(output, LINE);
             UnixListenerFixture.await(disconnected);
         };
@@ -237,7 +237,7 @@ class StreamsTest {
     void body_shorterThanContentLength_closesConnection() throws Exception {
         for (boolean fails : new boolean[] {true, false}) {
             server.api.onQuery = output -> {
-                output.expect(LINE.length() * 2L);
+                output.setContentLength(LINE.length() * 2L);
                 write(output, LINE);
                 if (fails) {
                     throw ProblemType.UNAVAILABLE.toException("the member ended");

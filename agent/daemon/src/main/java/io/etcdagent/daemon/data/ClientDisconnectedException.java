@@ -3,11 +3,11 @@ package io.etcdagent.daemon.data;
 import java.io.IOException;
 
 /** The client has left, or has read nothing for too long. */
-public class OutputGone extends IOException {
+public class ClientDisconnectedException extends IOException {
 
     private static final long serialVersionUID = 1;
 
-    public OutputGone(String why) {
-        super(why);
+    public ClientDisconnectedException(String message) {
+        super(message);
     }
 }

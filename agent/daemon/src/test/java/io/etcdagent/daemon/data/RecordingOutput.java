@@ -10,42 +10,42 @@ import java.util.ArrayList;
 import java.util.List;
 
 /** Collects an answer. A test can run a step before each write, which may also refuse the write. */
-final class CollectedOutput implements Output {
+final class RecordingOutput implements Output {
 
     /** Runs before each write. */
-    interface Step {
-        void before(int write) throws OutputGone;
+    interface WriteListener {
+        void beforeWrite(int writeIndex) throws ClientDisconnectedException;
     }
 
     private final ByteArrayOutputStream bytes = new ByteArrayOutputStream();
-    private final Step step;
+    private final WriteListener listener;
     private volatile Runnable whenGone = () -> {};
     private int writes;
 
-    CollectedOutput() {
+    RecordingOutput() {
         this(write -> {});
     }
 
-    CollectedOutput(Step step) {
-        this.step = step;
+    RecordingOutput(WriteListener listener) {
+        this.listener = listener;
     }
 
     @Override
-    public void expect(long length) {}
+    public void setContentLength(long length) {}
 
     @Override
-    public synchronized void write(byte[] from, int at, int length) throws OutputGone {
-        step.before(writes++);
-        bytes.write(from, at, length);
+    public synchronized void write(byte[] source, int offset, int length) throws ClientDisconnectedException {
+        listener.beforeWrite(writes++);
+        bytes.write(source, offset, length);
     }
 
     @Override
-    public void whenGone(Runnable then) {
-        whenGone = then;
+    public void onDisconnect(Runnable callback) {
+        whenGone = callback;
     }
 
     /** Does what happens when the client leaves. */
-    void leave() {
+    void disconnect() {
         whenGone.run();
     }
 

@@ -1,0 +1,166 @@
+package io.etcdagent.daemon.data;
+
+import com.google.protobuf.ByteString;
+import com.google.protobuf.UnsafeByteOperations;
+import io.etcdagent.daemon.etcd.ChangePage;
+import io.etcdagent.daemon.etcd.EtcdConnection.LeaseFacts;
+import io.etcdagent.daemon.etcd.KeyEntry;
+import io.etcdagent.daemon.etcd.LeaseId;
+import io.etcdagent.protocol.InspectLine;
+import io.etcdagent.protocol.InspectLine.EventKind;
+import io.etcdagent.protocol.InspectLine.InspectHeader;
+import io.etcdagent.protocol.InspectLine.InspectTrailer;
+import io.etcdagent.protocol.json.Messages;
+import java.nio.charset.StandardCharsets;
+import java.util.Base64;
+
+/**
+ * Writes the lines of an answer, each an {@link InspectLine}. Lines with keys are composed here, piece by piece from
+ * what etcd sent: there may be millions of them, and there is no memory for a second copy of a long value, or of all
+ * keys of a lease.
+ *
+ * <p>Except within very long lines, output is sent only at the end of a line. So if the answer fails, another line can
+ * still say why.
+ */
+final class JsonLinesWriter {
+
+    private static final int FLUSH_BYTES = 32 * 1024;
+
+    /** A multiple of three bytes, so that the base64 texts of the pieces can be joined. */
+    private static final int BASE64_CHUNK_BYTES = 3 * 4096;
+
+    private final Output output;
+    private final byte[] buffer = new byte[2 * FLUSH_BYTES];
+    private int position;
+
+    /** Whether a part of the current line was already sent. */
+    private boolean lineWasSplit;
+
+    JsonLinesWriter(Output output) {
+        this.output = output;
+    }
+
+    /** Writes the first line, and sends it at once. */
+    void writeHeader(InspectHeader header) throws ClientDisconnectedException {
+        writeLine(InspectLine.of(header));
+        flush();
+    }
+
+    /** Writes the last line of a complete answer. */
+    void writeTrailer(long count) throws ClientDisconnectedException {
+        writeLine(InspectLine.of(new InspectTrailer(count)));
+        flush();
+    }
+
+    /** Writes a line of a kind that is not frequent. */
+    void writeLine(InspectLine line) throws ClientDisconnectedException {
+        writeBytes(Messages.toBytes(line));
+        endLine();
+    }
+
+    /**
+     * Writes a key.
+     *
+     * @param hasValue whether its value, and so its size, is known
+     * @param valueBytes how many bytes of the value to write at most, 0 for none
+     */
+    void writeKey(KeyEntry key, boolean hasValue, int valueBytes) throws ClientDisconnectedException {
+        writeAscii("{\"key\":");
+        writeKeyView(key, hasValue, valueBytes);
+        writeAscii("}");
+        endLine();
+    }
+
+    /** Writes the current change of a page. */
+    void writeEvent(ChangePage changes, int valueBytes) throws ClientDisconnectedException {
+        EventKind kind = changes.deleted() ? EventKind.DELETE : EventKind.PUT;
+        writeAscii("{\"event\":{\"kind\":\"" + kind.wireName() + "\",\"key\":");
+        writeKeyView(changes.key(), !changes.deleted(), valueBytes);
+        writeAscii("}}");
+        endLine();
+    }
+
+    /** Writes a lease whose keys are known. */
+    void writeLease(LeaseFacts lease) throws ClientDisconnectedException {
+        writeAscii("{\"lease\":{\"id\":\"" + lease.id().hex() + "\",\"grantedSeconds\":"
+                + lease.granted().toSeconds() + ",\"remainingSeconds\":"
+                + lease.remaining().toSeconds() + ",\"keys\":[");
+        String separator = "";
+        for (ByteString key : lease.keys()) {
+            writeAscii(separator);
+            writeBase64(key);
+            separator = ",";
+        }
+        writeAscii("]}}");
+        endLine();
+    }
+
+    private void writeKeyView(KeyEntry key, boolean hasValue, int valueBytes) throws ClientDisconnectedException {
+        writeAscii("{\"name\":");
+        writeBase64(UnsafeByteOperations.unsafeWrap(key.key()));
+        writeAscii(",\"createRevision\":" + key.createRevision() + ",\"modRevision\":" + key.modRevision()
+                + ",\"version\":" + key.version());
+        if (key.lease() != 0) {
+            writeAscii(",\"lease\":\"" + new LeaseId(key.lease()).hex() + '"');
+        }
+        if (hasValue) {
+            ByteString value = key.value();
+            writeAscii(",\"size\":" + value.size());
+            if (valueBytes > 0) {
+                writeAscii(",\"value\":");
+                writeBase64(value.substring(0, Math.min(value.size(), valueBytes)));
+            }
+        }
+        writeAscii("}");
+    }
+
+    private void writeBase64(ByteString bytes) throws ClientDisconnectedException {
+        writeAscii("\"");
+        for (int offset = 0; offset < bytes.size(); offset += BASE64_CHUNK_BYTES) {
+            byte[] chunk = bytes.substring(offset, Math.min(bytes.size(), offset + BASE64_CHUNK_BYTES))
+                    .toByteArray();
+            writeBytes(Base64.getEncoder().encode(chunk));
+        }
+        writeAscii("\"");
+    }
+
+    private void writeAscii(String ascii) throws ClientDisconnectedException {
+        if (ascii.length() > buffer.length - position) {
+            writeBytes(ascii.getBytes(StandardCharsets.US_ASCII));
+            return;
+        }
+        // Without a second array, because there are several of these texts for each of millions of keys.
+        for (int i = 0; i < ascii.length(); i++) {
+            buffer[position++] = (byte) ascii.charAt(i);
+        }
+    }
+
+    private void writeBytes(byte[] bytes) throws ClientDisconnectedException {
+        if (bytes.length > buffer.length - position) {
+            flush();
+            lineWasSplit = true;
+        }
+        if (bytes.length > buffer.length) {
+            output.write(bytes, 0, bytes.length);
+        } else {
+            System.arraycopy(bytes, 0, buffer, position, bytes.length);
+            position += bytes.length;
+        }
+    }
+
+    private void endLine() throws ClientDisconnectedException {
+        writeAscii("\n");
+        if (lineWasSplit || position >= FLUSH_BYTES) {
+            flush();
+            lineWasSplit = false;
+        }
+    }
+
+    /** Sends everything that was written so far. */
+    void flush() throws ClientDisconnectedException {
+        if (position > 0) {
+            output.write(buffer, 0, position);
+            position = 0;
+        }
+    }
+}
