@@ -827,6 +827,30 @@ components:
           description: The failed gates, if the request was refused by gates.
           items: { $ref: "#/components/schemas/GateView" }
         conflict: { $ref: "#/components/schemas/ConflictView" }
+        notice: { $ref: "#/components/schemas/Notice", description: "The structured form of the detail, if an operation or a rollout was refused." }
+
+    Notice:
+      description: A result or a refusal, for the client to lay out. Failed gates are sent alongside it and are not repeated in its text.
+      type: object
+      required: [summary, details, next]
+      properties:
+        summary: { type: string, description: "The outcome, in one or two sentences." }
+        details:
+          type: array
+          description: The causes and consequences.
+          items: { type: string }
+        next:
+          type: array
+          description: The commands to run next, most useful first.
+          items: { $ref: "#/components/schemas/NextStep" }
+
+    NextStep:
+      description: A command for the operator to run next.
+      type: object
+      required: [purpose, command]
+      properties:
+        purpose: { type: string, description: Why or where to run the command. }
+        command: { type: string, description: A complete shell command line. }
 
     ConflictView:
       description: |
@@ -1401,6 +1425,7 @@ components:
         startedAt: { type: string, format: date-time }
         endedAt: { type: string, format: date-time }
         dbSize: { $ref: "#/components/schemas/DbSizeChange", description: Set after a successful defragmentation. }
+        notice: { $ref: "#/components/schemas/Notice", description: "The structured form of the message, once the operation has ended." }
         gates:
           type: array
           description: |

@@ -78,6 +78,28 @@ public enum OperationKind implements WireEnum {
         return makesNewMember() && phase.compareTo(Phase.REMOVE) >= 0;
     }
 
+    /** Returns the name with which a sentence about the operation begins. */
+    public String displayName() {
+        return switch (this) {
+            case RESTART -> "Restart";
+            case STOP -> "Stop";
+            case START -> "Start";
+            case REBOOT_LOCK -> "Reboot lock";
+            case DEFRAGMENT -> "Defragmentation";
+            case RECOVER -> "Recovery";
+            case REBUILD -> "Rebuild";
+            case CLEAR_ALARM -> "NOSPACE cleanup";
+        };
+    }
+
+    /** Returns the sentence that tells the operator that the operation had no effect. */
+    public String noChangeMessage() {
+        return switch (this) {
+            case RESTART, STOP, REBOOT_LOCK -> "Nothing was stopped.";
+            case START, DEFRAGMENT, CLEAR_ALARM, RECOVER, REBUILD -> "Nothing was changed.";
+        };
+    }
+
     /** What to say if it ends before its point of no return. */
     public String nothingDone() {
         return switch (this) {

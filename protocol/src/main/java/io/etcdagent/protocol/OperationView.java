@@ -12,6 +12,7 @@ import org.jspecify.annotations.Nullable;
  * @param requestedBy who requested it, as the agent saw them
  * @param gates the gates that refused it, that it waits for, or that were overridden; otherwise empty
  * @param dbSize for a defragmentation that succeeded
+ * @param notice the structured form of the message, once the operation has ended
  */
 @Json
 public record OperationView(
@@ -27,7 +28,8 @@ public record OperationView(
         String startedAt,
         @Nullable String endedAt,
         List<GateView> gates,
-        @Nullable DbSizeChange dbSize) {
+        @Nullable DbSizeChange dbSize,
+        @Nullable Notice notice) {
 
     /** The size of a member's backend file before and after it was defragmented, in bytes. */
     @Json

@@ -11,6 +11,7 @@ import org.jspecify.annotations.Nullable;
  * @param detail what happened, what it means, and what to do next
  * @param gates for a refusal, the closed gates
  * @param conflict for a conflict, the operation or the rollout that is in the way; absent if it is something else
+ * @param notice the structured form of the detail, if an operation or a rollout was refused
  */
 @Json
 public record Problem(
@@ -19,11 +20,12 @@ public record Problem(
         int status,
         String detail,
         @Nullable List<GateView> gates,
-        @Nullable ConflictView conflict) {
+        @Nullable ConflictView conflict,
+        @Nullable Notice notice) {
 
-    /** A problem without a conflict. */
-    public Problem(String type, String title, int status, String detail, @Nullable List<GateView> gates) {
-        this(type, title, status, detail, gates, null);
+    /** Returns a problem without a conflict or a notice. */
+    public static Problem of(String type, String title, int status, String detail, @Nullable List<GateView> gates) {
+        return new Problem(type, title, status, detail, gates, null, null);
     }
 
     /**

@@ -382,7 +382,7 @@ final class DbCommand {
     private KeySource toKeySource(long revision, Stream<InspectLine> lines, Corruptions corruptions) {
         Optional<Problem> corruption = corruptions.first().stream()
                 .findFirst()
-                .map(first -> new Problem(
+                .map(first -> Problem.of(
                         "/problems/damaged-file",
                         "The file is damaged, and the output is incomplete",
                         500,

@@ -66,7 +66,7 @@ final class DataScenes {
     }
 
     static InspectLine end(String type, String detail) {
-        return InspectLine.of(new Problem("/problems/" + type, "The answer is incomplete", 503, detail, null));
+        return InspectLine.of(Problem.of("/problems/" + type, "The answer is incomplete", 503, detail, null));
     }
 
     private static Stream<Scene> keys() {

@@ -75,7 +75,7 @@ class FollowUpCommandTest extends CtlFixture {
         List<GateView> gates = List.of(
                 failed("quorum-without-me", new RetryOption("--allow-outage", null)),
                 failed("caught-up", RetryOption.override(GateId.CAUGHT_UP)));
-        Script refusal = ScriptedAgent.problem(409, new Problem("urn:x", "Refused", 409, "refused", gates));
+        Script refusal = ScriptedAgent.problem(409, Problem.of("urn:x", "Refused", 409, "refused", gates));
 
         assertEquals(
                 OperationRequest.of(OperationKind.RESTART)

@@ -172,6 +172,7 @@ public final class Samples {
                 STARTED,
                 null,
                 List.of(gates),
+                null,
                 null);
     }
 
@@ -190,7 +191,8 @@ public final class Samples {
                 STARTED,
                 ENDED,
                 List.of(),
-                new DbSizeChange(bytesBefore, bytesAfter));
+                new DbSizeChange(bytesBefore, bytesAfter),
+                null);
     }
 
     public static OperationEvent event(

@@ -46,7 +46,7 @@ record Scene(String line, Optional<String> typed, List<Script> answers) {
     }
 
     private static Script problem(int status, String type, String title, String detail, List<GateView> gates) {
-        return ScriptedAgent.problem(status, new Problem(type, title, status, detail, gates.isEmpty() ? null : gates));
+        return ScriptedAgent.problem(status, Problem.of(type, title, status, detail, gates.isEmpty() ? null : gates));
     }
 
     Scene typing(String text) {

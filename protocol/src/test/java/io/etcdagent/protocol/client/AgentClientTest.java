@@ -107,6 +107,7 @@ class AgentClientTest {
                 TIME,
                 null,
                 List.of(),
+                null,
                 null);
     }
 
@@ -142,8 +143,9 @@ class AgentClientTest {
         ConflictView conflict = new ConflictView("op-0", "restart", "running", "/v1/operations/op-0");
         agent(
                 ScriptedAgent.problem(
-                        409, new Problem("/problems/conflict", "Refused", 409, "because", List.of(gate), conflict)),
-                ScriptedAgent.problem(418, new Problem("/problems/of-another-age", "t", 418, "d", null)));
+                        409,
+                        new Problem("/problems/conflict", "Refused", 409, "because", List.of(gate), conflict, null)),
+                ScriptedAgent.problem(418, Problem.of("/problems/of-another-age", "t", 418, "d", null)));
         AgentProblemException refused =
                 assertThrows(AgentProblemException.class, () -> client(LONG).gates());
         assertEquals("Refused: because", refused.getMessage());

@@ -74,7 +74,7 @@ class DataTest {
 
     @Test
     void aProblemInTheMiddleIsReportedLikeOneAtTheBeginning() throws Exception {
-        Problem problem = new Problem("/problems/compacted", "Gone", 410, "it is gone", null);
+        Problem problem = Problem.of("/problems/compacted", "Gone", 410, "it is gone", null);
         try (ScriptedAgent agent = agent(ScriptedAgent.lines(HEAD, KEY, InspectLine.of(problem)));
                 DataStream keys = client().keys(DataQuery.all(), SOON)) {
             assertEquals(KEY, keys.next());

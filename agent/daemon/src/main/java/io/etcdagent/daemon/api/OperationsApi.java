@@ -1,15 +1,16 @@
 package io.etcdagent.daemon.api;
 
-import io.etcdagent.daemon.gates.Gate;
 import io.etcdagent.daemon.http.ApiException;
 import io.etcdagent.daemon.http.Caller;
 import io.etcdagent.daemon.http.ProblemType;
 import io.etcdagent.daemon.http.Response.Subscriber;
 import io.etcdagent.daemon.operation.IdempotencyKey;
 import io.etcdagent.daemon.operation.OperationEvents;
+import io.etcdagent.daemon.operation.OperationResult;
 import io.etcdagent.daemon.operation.Operations;
 import io.etcdagent.daemon.operation.RequestRefused;
 import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationEvent;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
@@ -80,10 +81,14 @@ public final class OperationsApi implements AgentApi.Operations {
         }
         if (!failedGates.isEmpty()) {
             refusalListener.accept(failedGates);
-            throw new ApiException(ProblemType.REFUSED_BY_GATE.toProblem(
-                    request.kind().nothingDone() + ": blocked by " + Gate.summary(failedGates) + "; see: etcd-agentctl "
-                            + (request.kind() == OperationKind.RECOVER ? "recover --dry-run" : "gates"),
-                    failedGates));
+            Notice notice = OperationResult.refused(request.kind(), failedGates)
+                    .notice()
+                    .withNext(
+                            "To see all gates",
+                            request.kind() == OperationKind.RECOVER
+                                    ? "etcd-agentctl recover --dry-run"
+                                    : "etcd-agentctl gates");
+            throw toApiException(new RequestRefused(notice, failedGates));
         }
     }
 
@@ -141,15 +146,14 @@ public final class OperationsApi implements AgentApi.Operations {
     }
 
     static ApiException toApiException(RequestRefused e) {
-        String message = e.words();
-        return new ApiException(
-                switch (e.why()) {
-                    case GATE -> ProblemType.REFUSED_BY_GATE.toProblem(message, e.closedGates());
-                    case CONFLICT -> ProblemType.CONFLICT.toProblem(message, e.inTheWay());
-                    case KEY_REUSED -> ProblemType.IDEMPOTENCY_KEY_REUSED.toProblem(message, e.inTheWay());
-                    case UNSUPPORTED -> ProblemType.BAD_REQUEST.toProblem(message);
-                    case NOT_READY -> ProblemType.NOT_READY.toProblem(message);
-                    case NOT_FOUND -> ProblemType.NOT_FOUND.toProblem(message);
-                });
+        ProblemType type = switch (e.why()) {
+            case GATE -> ProblemType.REFUSED_BY_GATE;
+            case CONFLICT -> ProblemType.CONFLICT;
+            case KEY_REUSED -> ProblemType.IDEMPOTENCY_KEY_REUSED;
+            case UNSUPPORTED -> ProblemType.BAD_REQUEST;
+            case NOT_READY -> ProblemType.NOT_READY;
+            case NOT_FOUND -> ProblemType.NOT_FOUND;
+        };
+        return new ApiException(type.toProblem(e.notice(), e.closedGates(), e.inTheWay()));
     }
 }

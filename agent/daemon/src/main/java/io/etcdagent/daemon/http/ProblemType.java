@@ -1,6 +1,7 @@
 package io.etcdagent.daemon.http;
 
 import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.Problem;
 import io.etcdagent.protocol.Problem.ConflictView;
 import io.etcdagent.protocol.WireEnum;
@@ -47,16 +48,23 @@ public enum ProblemType implements WireEnum {
     }
 
     public Problem toProblem(String detail) {
-        return new Problem(uri(), title, status, detail, null);
+        return Problem.of(uri(), title, status, detail, null);
     }
 
     public Problem toProblem(String detail, List<GateView> gates) {
-        return new Problem(uri(), title, status, detail, List.copyOf(gates));
+        return Problem.of(uri(), title, status, detail, List.copyOf(gates));
     }
 
-    /** A problem of this type, with the operation or rollout that is in the way, if one is. */
-    public Problem toProblem(String detail, Optional<ConflictView> conflict) {
-        return new Problem(uri(), title, status, detail, null, conflict.orElse(null));
+    /** Returns a problem that carries the notice, and has its text as the detail. */
+    public Problem toProblem(Notice notice, List<GateView> failedGates, Optional<ConflictView> conflict) {
+        return new Problem(
+                uri(),
+                title,
+                status,
+                notice.text(),
+                failedGates.isEmpty() ? null : failedGates,
+                conflict.orElse(null),
+                notice);
     }
 
     /** A problem of this type, as an exception to throw. */

@@ -33,7 +33,7 @@ final class DefragmentOperation extends Operation {
     }
 
     @Override
-    Result run() throws InterruptedException {
+    OperationResult run() throws InterruptedException {
         try {
             stop.joinQueue();
             stop.awaitGates();
@@ -43,18 +43,18 @@ final class DefragmentOperation extends Operation {
             MemberStatus before = statusBefore();
             stop.recheckAndCommit();
             return verify(before, defragment(deps.localMember(), run.node().label(), before, run));
-        } catch (NotStopped e) {
+        } catch (OperationAbortedException e) {
             return run.undo(e);
         } finally {
             stop.leaveQueue();
         }
     }
 
-    private MemberStatus statusBefore() throws NotStopped {
+    private MemberStatus statusBefore() throws OperationAbortedException {
         try {
             return deps.localMember().status(STATUS_TIMEOUT);
         } catch (EtcdException e) {
-            throw NotStopped.failed(
+            throw OperationAbortedException.failed(
                     "the size of the backend file could not be read; " + run.nothingDone() + ": " + e.getMessage());
         }
     }
@@ -81,11 +81,11 @@ final class DefragmentOperation extends Operation {
     }
 
     /** Verifies the member even if the call failed. The start gates stay closed while it is still defragmenting. */
-    private Result verify(MemberStatus before, String problem) throws InterruptedException {
+    private OperationResult verify(MemberStatus before, String problem) throws InterruptedException {
         run.goOn(Phase.VERIFY, "waiting for the start gates");
         List<GateView> closed = MemberStart.of(run).awaitHealthy(deps.time().after(deps.verifyTimeout()));
         if (!closed.isEmpty()) {
-            return Result.unfinished(
+            return OperationResult.unfinished(
                     (problem.isEmpty() ? "" : problem + "; ") + run.node().label()
                             + " was told to defragment, but is not healthy after "
                             + deps.verifyTimeout().toSeconds() + " s: " + Gate.summary(closed)
@@ -97,7 +97,8 @@ final class DefragmentOperation extends Operation {
         return run.finish(
                 "removing the disruption record",
                 run::removeRecord,
-                new Result(outcome.state(), outcome.words(run.node()), List.of(), false, outcome.space()));
+                OperationResult.of(outcome.state(), outcome.words(run.node()))
+                        .withSpace(outcome.space().orElse(null)));
     }
 
     private Optional<Long> sizeAfter() {

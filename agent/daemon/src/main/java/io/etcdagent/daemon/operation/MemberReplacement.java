@@ -10,7 +10,6 @@ import io.etcdagent.daemon.etcd.MemberStatus;
 import io.etcdagent.daemon.gates.ConfiguredMember;
 import io.etcdagent.daemon.gates.Gate;
 import io.etcdagent.daemon.operation.DataComparison.Outcome;
-import io.etcdagent.daemon.operation.Operation.Result;
 import io.etcdagent.daemon.operation.ReplacementPlan.Situation;
 import io.etcdagent.daemon.time.Deadline;
 import io.etcdagent.daemon.unit.UnitException;
@@ -86,7 +85,7 @@ final class MemberReplacement {
     }
 
     /** Begins the replacement, which passes the point of no return. */
-    Result begin(ReplacementPlan plan) throws InterruptedException {
+    OperationResult begin(ReplacementPlan plan) throws InterruptedException {
         run.setPlan(plan);
         try {
             run.goOnOnceWritten(Phase.REMOVE, "removing the dead member from the cluster");
@@ -100,7 +99,7 @@ final class MemberReplacement {
     }
 
     /** Continues at the phase in the journal. */
-    Result goOn() throws InterruptedException {
+    OperationResult goOn() throws InterruptedException {
         try {
             startOverIfRemoved();
             if (before(Phase.START)) {
@@ -140,8 +139,8 @@ final class MemberReplacement {
         return run.entry().phase().compareTo(phase) < 0;
     }
 
-    private static Result unfinished(String words) {
-        return Result.unfinished(words + GOES_ON, List.of());
+    private static OperationResult unfinished(String words) {
+        return OperationResult.unfinished(words + GOES_ON, List.of());
     }
 
     // ---- remove the dead member and move its data ----
@@ -270,14 +269,14 @@ final class MemberReplacement {
      * Gives up the disruption record until the other voters are back or removed, because it would block their recovery.
      * It protects nothing meanwhile: this node has no member, and the gates stop none while a voter is down.
      */
-    private Result suspend(List<Member> down) throws Unfinished {
+    private OperationResult suspend(List<Member> down) throws Unfinished {
         run.timerRenewal().disarm();
         try {
             run.removeRecord();
         } catch (CoordinationException e) {
             throw new Unfinished("the disruption record could not be removed: " + e.getMessage());
         }
-        return Result.unfinished(describeSuspension(down), List.of());
+        return OperationResult.unfinished(describeSuspension(down), List.of());
     }
 
     static String describeSuspension(List<Member> down) {
@@ -343,11 +342,11 @@ final class MemberReplacement {
         });
     }
 
-    private Result verify() throws Unfinished, InterruptedException {
+    private OperationResult verify() throws Unfinished, InterruptedException {
         run.goOn(Phase.VERIFY, "waiting for the start gates");
         List<GateView> closed = MemberStart.of(run).awaitBack(patience());
         if (!closed.isEmpty()) {
-            return Result.unfinished(
+            return OperationResult.unfinished(
                     run.node().label() + " has joined, but is not healthy: " + Gate.summary(closed) + GOES_ON, closed);
         }
         // A learner refuses to hash its keys.
@@ -362,7 +361,7 @@ final class MemberReplacement {
     // ---- compare the data ----
 
     /** If the data differs, no member can be restarted until a person has seen it. */
-    private Result compareData() throws Unfinished, InterruptedException {
+    private OperationResult compareData() throws Unfinished, InterruptedException {
         run.goOn(Phase.COMPARE, "comparing its data with that of another member");
         Outcome outcome = compare();
         if (outcome instanceof Outcome.Equal equal) {
@@ -376,7 +375,7 @@ final class MemberReplacement {
             // It may have died while it read its whole file for the first time.
             List<GateView> closed = member.awaitBack(patience());
             if (!closed.isEmpty()) {
-                return Result.unfinished(
+                return OperationResult.unfinished(
                         run.node().label() + " is no longer healthy: " + Gate.summary(closed) + GOES_ON, closed);
             }
             return finish(
@@ -422,7 +421,7 @@ final class MemberReplacement {
         }
     }
 
-    private Result finish(OperationState state, String outcome) {
+    private OperationResult finish(OperationState state, String outcome) {
         List<Path> kept = keptData();
         String words = run.node().label() + " has replaced "
                 + run.plan().removed().map(id -> "member " + id.hex()).orElse("a member that had already been removed")
@@ -437,7 +436,7 @@ final class MemberReplacement {
                     deps.unit().rescueTimer().disarm();
                     run.removeRecord();
                 },
-                Result.of(state, words));
+                OperationResult.of(state, words));
     }
 
     // ---- repeat until done ----

@@ -4,13 +4,13 @@ import io.etcdagent.daemon.cluster.HealthObservation;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.gates.Gate;
 import io.etcdagent.daemon.gates.StartGates;
-import io.etcdagent.daemon.operation.Operation.Result;
 import io.etcdagent.daemon.time.Deadline;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.daemon.unit.UnitState.ActiveState;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.Phase;
@@ -135,7 +135,7 @@ final class MemberStart {
      *
      * @param problem what has gone wrong so far, for which the operation counts as failed; empty if nothing has
      */
-    static Result bringBack(OperationRun run, String problem) throws InterruptedException {
+    static OperationResult bringBack(OperationRun run, String problem) throws InterruptedException {
         Dependencies deps = run.deps();
         OperationKind kind = run.request().kind();
         MemberStart member = of(run);
@@ -157,23 +157,26 @@ final class MemberStart {
         String prefix = problem.isEmpty() ? "" : problem + "; ";
         String started = kind == OperationKind.START ? " started" : " restarted";
         if (!failed.isEmpty() && !StartGates.isMismatch(failed)) {
-            return Result.unfinished(
-                    prefix + label + " was" + started + ", but is not healthy (" + Gate.joinedNames(failed) + "). "
-                            + cause(deps, failed)
-                            + " The agent keeps starting etcd, and no other member is stopped meanwhile. To work on it by hand: systemctl stop etcd-agent etcd-agent-rescue.timer",
-                    failed);
+            return OperationResult.unfinished(
+                            Notice.of(
+                                    prefix + label + " was" + started + ", but is not healthy ("
+                                            + Gate.joinedNames(failed) + "). "
+                                            + cause(deps, failed)
+                                            + " The agent keeps starting etcd, and no other member is stopped meanwhile. To work on it by hand: systemctl stop etcd-agent etcd-agent-rescue.timer"))
+                    .withGates(failed);
         }
-        Result result;
+        OperationResult result;
         if (!failed.isEmpty()) {
             // The record would block the others forever, and their own gates see what is wrong with the cluster.
-            result = Result.of(
-                    OperationState.FAILED,
-                    prefix + label + " was" + started + ", but failed its verification: " + Gate.summary(failed),
-                    failed);
+            result = OperationResult.of(
+                            OperationState.FAILED,
+                            prefix + label + " was" + started + ", but failed its verification: "
+                                    + Gate.summary(failed))
+                    .withGates(failed);
         } else if (problem.isEmpty()) {
-            result = Result.of(OperationState.SUCCEEDED, label + started + " and verified");
+            result = OperationResult.of(OperationState.SUCCEEDED, label + started + " and verified");
         } else {
-            result = Result.of(OperationState.FAILED, prefix + label + " is healthy again");
+            result = OperationResult.of(OperationState.FAILED, prefix + label + " is healthy again");
         }
         return run.finish(
                 "removing the rescue timer and the disruption record",

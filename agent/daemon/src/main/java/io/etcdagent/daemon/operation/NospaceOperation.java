@@ -15,6 +15,7 @@ import io.etcdagent.daemon.time.Deadline;
 import io.etcdagent.protocol.FileSize;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.OperationView.DbSizeChange;
 import io.etcdagent.protocol.Phase;
@@ -66,7 +67,7 @@ final class NospaceOperation extends Operation {
     }
 
     @Override
-    Result run() throws InterruptedException {
+    OperationResult run() throws InterruptedException {
         try {
             run.begin(Phase.CHECK, "checking the gates");
             ClusterView before = lookOrRefuse();
@@ -74,32 +75,32 @@ final class NospaceOperation extends Operation {
             long compacted = compact();
             int defragmented = defragmentAll(compacted);
             if (!withoutRoom.isEmpty()) {
-                return run.undo(NotStopped.failed(
-                        "the alarm stays: the history is compacted and " + defragmented
+                return run.undo(OperationAbortedException.incomplete(
+                        Notice.of("the alarm stays: the history is compacted and " + defragmented
                                 + " members were defragmented, but "
                                 + withoutRoom.size() + " may lack the disk space. Make room as shown below, or "
                                 + raiseQuota(before.statuses()
                                         .mapToLong(MemberStatus::dbSize)
                                         .max()
-                                        .orElse(0)),
+                                        .orElse(0))),
                         withoutRoom));
             }
             return disarm(lookBetween(defragmented), totalSize(before), compacted);
-        } catch (NotStopped e) {
+        } catch (OperationAbortedException e) {
             return run.undo(e);
         }
     }
 
     /** Reports what would be done and which gates are closed. Changes nothing. */
     @Override
-    Result dryRun() {
+    OperationResult dryRun() {
         run.events().enter(Phase.CHECK, "checking the gates for a dry run");
         try {
             tellPlan(lookOrRefuse());
-            return Result.of(OperationState.SUCCEEDED, "dry run: all gates are open; " + run.nothingDone());
-        } catch (NotStopped e) {
-            Result refused = e.result();
-            return Result.of(refused.state(), "dry run: " + refused.message(), refused.gates());
+            return OperationResult.of(OperationState.SUCCEEDED, "dry run: all gates are open; " + run.nothingDone());
+        } catch (OperationAbortedException e) {
+            OperationResult refused = e.toResult(run.request().kind());
+            return refused;
         }
     }
 
@@ -109,21 +110,22 @@ final class NospaceOperation extends Operation {
         return Gate.closedAmong(deps.gates().beforeClearingNospace(cluster));
     }
 
-    private ClusterView lookOrRefuse() throws NotStopped {
+    private ClusterView lookOrRefuse() throws OperationAbortedException {
         ClusterView cluster = deps.cluster();
         List<GateView> closed = closedGates(cluster);
         if (!closed.isEmpty()) {
-            throw NotStopped.refused("the alarm was not cleared: blocked by " + Gate.summary(closed), closed);
+            throw OperationAbortedException.refused(
+                    "the alarm was not cleared: blocked by " + Gate.summary(closed), closed);
         }
         return cluster;
     }
 
     /** Checks the gates again between two members. A closed gate is now a failure, because something has been done. */
-    private ClusterView lookBetween(int done) throws NotStopped {
+    private ClusterView lookBetween(int done) throws OperationAbortedException {
         ClusterView cluster = deps.cluster();
         List<GateView> closed = closedGates(cluster);
         if (!closed.isEmpty()) {
-            throw NotStopped.failed(done + " members were defragmented; the others are blocked by "
+            throw OperationAbortedException.incomplete(done + " members were defragmented; the others are blocked by "
                     + Gate.summary(closed) + "; once that is fixed, try again");
         }
         return cluster;
@@ -146,12 +148,12 @@ final class NospaceOperation extends Operation {
 
     // ---- the plan ----
 
-    private void tellPlan(ClusterView cluster) throws NotStopped {
+    private void tellPlan(ClusterView cluster) throws OperationAbortedException {
         long newest;
         try {
             newest = etcd.ask(CALL_TIMEOUT, EtcdConnection::revision);
         } catch (EtcdException e) {
-            throw NotStopped.failed(e.getMessage() + "; nothing was done");
+            throw OperationAbortedException.failed(e.getMessage() + "; nothing was done");
         }
         OptionalLong configured = storage.quota().get();
         quota = configured.orElse(0) < 0 ? OptionalLong.of(Long.MAX_VALUE) : configured;
@@ -204,7 +206,7 @@ final class NospaceOperation extends Operation {
     // ---- compact ----
 
     /** @return the revision before which the history is gone */
-    private long compact() throws NotStopped, InterruptedException {
+    private long compact() throws OperationAbortedException, InterruptedException {
         run.begin(Phase.COMPACT, "compacting the history");
         try {
             long revision = compactTo(etcd.ask(CALL_TIMEOUT, EtcdConnection::revision));
@@ -212,8 +214,9 @@ final class NospaceOperation extends Operation {
             run.call("compact", () -> compact(revision));
             return revision;
         } catch (EtcdException e) {
-            throw NotStopped.failed("the history may not have been compacted, and no member was defragmented: "
-                    + e.getMessage() + "; try again");
+            throw OperationAbortedException.incomplete(
+                    "the history may not have been compacted, and no member was defragmented: " + e.getMessage()
+                            + "; try again");
         }
     }
 
@@ -232,7 +235,7 @@ final class NospaceOperation extends Operation {
     // ---- defragment ----
 
     /** @return how many members were defragmented */
-    private int defragmentAll(long compacted) throws NotStopped, InterruptedException {
+    private int defragmentAll(long compacted) throws OperationAbortedException, InterruptedException {
         run.begin(Phase.DEFRAGMENT, "defragmenting the members one at a time");
         Set<MemberId> visited = new HashSet<>();
         int done = 0;
@@ -253,7 +256,7 @@ final class NospaceOperation extends Operation {
 
     /** Returns false if the member is skipped. */
     private boolean defragment(MemberObservation seen, long compacted, int done)
-            throws NotStopped, InterruptedException {
+            throws OperationAbortedException, InterruptedException {
         String label = seen.member().label();
         EtcdConnection member = deps.connections().to(seen.endpoint().orElseThrow());
         MemberStatus status = seen.status().orElseThrow();
@@ -265,7 +268,8 @@ final class NospaceOperation extends Operation {
             // That can take minutes, and another member may have failed meanwhile.
             ClusterView cluster = lookBetween(done);
             MemberObservation compactedMember = cluster.of(seen.member().id())
-                    .orElseThrow(() -> NotStopped.failed(label + " has left the cluster; try again"));
+                    .orElseThrow(
+                            () -> OperationAbortedException.incomplete(label + " has left the cluster; try again"));
             GateView diskSpace = diskSpace(compactedMember, cluster);
             if (isSkipped(compactedMember, diskSpace)) {
                 return false;
@@ -274,11 +278,12 @@ final class NospaceOperation extends Operation {
             awaitAllHealthy(label, problem);
             after = member.status(CALL_TIMEOUT).dbSize();
         } catch (EtcdException e) {
-            throw NotStopped.failed("the size of the backend file of " + label
+            throw OperationAbortedException.incomplete("the size of the backend file of " + label
                     + " could not be read; no other member is defragmented: " + e.getMessage());
         }
         if (!problem.isEmpty() && after >= before) {
-            throw NotStopped.failed(label + " was not defragmented, and no other member will be: " + problem);
+            throw OperationAbortedException.incomplete(
+                    label + " was not defragmented, and no other member will be: " + problem);
         }
         run.say(label + " is healthy again: its backend file went from " + FileSize.format(before) + " to "
                 + FileSize.format(after));
@@ -336,7 +341,7 @@ final class NospaceOperation extends Operation {
         }
     }
 
-    private void awaitAllHealthy(String label, String problem) throws NotStopped, InterruptedException {
+    private void awaitAllHealthy(String label, String problem) throws OperationAbortedException, InterruptedException {
         Deadline deadline = deps.time().after(deps.verifyTimeout());
         while (true) {
             List<GateView> closed = closedGates(deps.cluster()).stream()
@@ -346,7 +351,7 @@ final class NospaceOperation extends Operation {
                 return;
             }
             if (deadline.passed()) {
-                throw NotStopped.failed((problem.isEmpty() ? "" : problem + "; ") + label
+                throw OperationAbortedException.incomplete((problem.isEmpty() ? "" : problem + "; ") + label
                         + " was told to defragment, but not all members are healthy after "
                         + deps.verifyTimeout().toSeconds() + " s: " + Gate.summary(closed)
                         + "; no other member is defragmented");
@@ -357,21 +362,23 @@ final class NospaceOperation extends Operation {
     }
 
     /** Defragmenting makes a member unavailable, so the others are left alone if the first one gained too little. */
-    private void refuseIfTooLittleWasFreed(String label, long before, long after, long compacted) throws NotStopped {
+    private void refuseIfTooLittleWasFreed(String label, long before, long after, long compacted)
+            throws OperationAbortedException {
         long limit = quota.orElse(before);
         if (!isWellBelow(after, limit)) {
-            throw NotStopped.failed("the history before revision " + compacted + " is gone and " + label
-                    + " was defragmented, but it still uses "
-                    + FileSize.format(after) + " of " + FileSize.format(limit)
-                    + ": no other member is defragmented. Delete keys that are not needed, which etcd allows"
-                    + " despite the alarm (list them: etcdctl get --prefix --keys-only --limit 1000 PREFIX;"
-                    + " then: etcdctl del --prefix PREFIX), and try again. Or " + raiseQuota(after));
+            throw OperationAbortedException.incomplete(
+                    "the history before revision " + compacted + " is gone and " + label
+                            + " was defragmented, but it still uses "
+                            + FileSize.format(after) + " of " + FileSize.format(limit)
+                            + ": no other member is defragmented. Delete keys that are not needed, which etcd allows"
+                            + " despite the alarm (list them: etcdctl get --prefix --keys-only --limit 1000 PREFIX;"
+                            + " then: etcdctl del --prefix PREFIX), and try again. Or " + raiseQuota(after));
         }
     }
 
     // ---- disarm ----
 
-    private Result disarm(ClusterView cluster, long before, long compacted) throws NotStopped {
+    private OperationResult disarm(ClusterView cluster, long before, long compacted) throws OperationAbortedException {
         run.begin(Phase.CLEANUP, "disarming the alarms, and trying a write at every member");
         try {
             for (Alarm alarm : cluster.alarms()) {
@@ -387,22 +394,21 @@ final class NospaceOperation extends Operation {
                 member.commit(Transaction.begin().delete(scratchKey), CALL_TIMEOUT);
             }
         } catch (EtcdException e) {
-            throw NotStopped.failed("the alarm was disarmed, but not every member accepts writes: " + e.getMessage()
-                    + "; see: etcd-agentctl alarms");
+            throw OperationAbortedException.incomplete("the alarm was disarmed, but not every member accepts writes: "
+                    + e.getMessage() + "; see: etcd-agentctl alarms");
         }
         long after = totalSize(cluster);
         return run.finish(
                 "every member accepts writes again",
                 () -> {},
-                new Result(
-                        OperationState.SUCCEEDED,
-                        "every member accepts writes again: the backend files went from " + FileSize.format(before)
-                                + " to "
-                                + FileSize.format(after) + " in total, and the history before revision " + compacted
-                                + " is gone; to keep them from filling up again, find out what writes so much, and"
-                                + " check the automatic compaction (--auto-compaction-retention)",
-                        List.of(),
-                        false,
-                        Optional.of(new DbSizeChange(before, after))));
+                OperationResult.of(
+                                OperationState.SUCCEEDED,
+                                "every member accepts writes again: the backend files went from "
+                                        + FileSize.format(before) + " to "
+                                        + FileSize.format(after) + " in total, and the history before revision "
+                                        + compacted
+                                        + " is gone; to keep them from filling up again, find out what writes so much, and"
+                                        + " check the automatic compaction (--auto-compaction-retention)")
+                        .withSpace(new DbSizeChange(before, after)));
     }
 }

@@ -1,7 +1,6 @@
 package io.etcdagent.daemon.operation;
 
 import io.etcdagent.daemon.gates.Gate;
-import io.etcdagent.daemon.operation.Operation.Result;
 import io.etcdagent.daemon.time.Deadline;
 import io.etcdagent.daemon.time.Pulse;
 import io.etcdagent.daemon.time.Time;
@@ -10,7 +9,6 @@ import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.OperationEvent;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.OperationView;
-import io.etcdagent.protocol.OperationView.DbSizeChange;
 import io.etcdagent.protocol.Phase;
 import java.time.Duration;
 import java.util.ArrayDeque;
@@ -18,7 +16,6 @@ import java.util.Deque;
 import java.util.List;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.function.Consumer;
-import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 import org.slf4j.event.Level;
@@ -73,6 +70,7 @@ public final class OperationEvents implements MemberStart.Listener {
                 time.timestamp(),
                 null,
                 List.of(),
+                null,
                 null);
         publish();
     }
@@ -133,12 +131,12 @@ public final class OperationEvents implements MemberStart.Listener {
     }
 
     void enter(Phase phase, String message) {
-        change(OperationState.RUNNING, phase, message, List.of(), null);
+        progress(phase, message, List.of());
     }
 
     @Override
     public synchronized void say(String message) {
-        change(OperationState.RUNNING, view.phase(), message, List.of(), null);
+        progress(view.phase(), message, List.of());
     }
 
     /** Publishes an event at once if different gates are closed than before, otherwise every few seconds. */
@@ -153,21 +151,21 @@ public final class OperationEvents implements MemberStart.Listener {
             String words = Gate.isOnly(GateId.SETTLED, closed)
                     ? "all other start gates are open; waiting for them to stay open"
                     : "waiting for " + Gate.summary(closed);
-            change(OperationState.RUNNING, view.phase(), words, closed, null);
+            progress(view.phase(), words, closed);
         }
     }
 
-    synchronized void end(Result result) {
-        change(
-                result.state(),
-                view.phase(),
-                result.message(),
-                result.gates(),
-                result.space().orElse(null));
+    synchronized void end(OperationResult result) {
+        change(view.phase(), result);
     }
 
-    private synchronized void change(
-            OperationState state, Phase phase, String message, List<GateView> gates, @Nullable DbSizeChange space) {
+    private void progress(Phase phase, String message, List<GateView> gates) {
+        change(phase, OperationResult.of(OperationState.RUNNING, message).withGates(gates));
+    }
+
+    private synchronized void change(Phase phase, OperationResult status) {
+        OperationState state = status.state();
+        String message = status.message();
         if (state == view.state() && phase == view.phase() && message.equals(view.message())) {
             return;
         }
@@ -183,14 +181,19 @@ public final class OperationEvents implements MemberStart.Listener {
                 view.reason(),
                 view.startedAt(),
                 state == OperationState.RUNNING ? null : time.timestamp(),
-                gates,
-                space);
+                status.gates(),
+                status.space(),
+                state == OperationState.RUNNING ? null : status.notice());
         publish();
     }
 
     private void publish() {
         pulse.beat();
         boolean over = view.state() != OperationState.RUNNING;
+        List<GateView> failedGates = Gate.closedAmong(view.gates());
+        String message = over && !failedGates.isEmpty()
+                ? view.message() + " Failed gates: " + Gate.summary(failedGates)
+                : view.message();
         String member = view.memberName() + " (" + view.memberId() + ")";
         // A search for warnings in the journal must find every operation that failed.
         log.atLevel(view.state() == OperationState.FAILED ? Level.WARN : Level.INFO)
@@ -200,14 +203,14 @@ public final class OperationEvents implements MemberStart.Listener {
                         view.id(),
                         member,
                         over ? view.state().wireName() : view.phase().wireName(),
-                        view.message());
+                        message);
         if (over) {
             // Audited before the followers are notified: if the agent dies in between, it notifies them after its
             // restart.
             audit(
                     view.requestedBy(),
                     view.kind().wireName() + " " + view.id() + " of " + member,
-                    view.state().wireName() + " in phase " + view.phase().wireName() + ": " + view.message());
+                    view.state().wireName() + " in phase " + view.phase().wireName() + ": " + message);
         }
         long elapsed = elapsedBefore + (time.nanos() - begunAt) / 1_000_000;
         long sequence = events.isEmpty() ? 1 : newest() + 1;

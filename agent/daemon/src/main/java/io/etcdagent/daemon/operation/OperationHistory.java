@@ -3,7 +3,6 @@ package io.etcdagent.daemon.operation;
 import io.avaje.jsonb.Json;
 import io.etcdagent.daemon.coordination.CoordinationException;
 import io.etcdagent.daemon.coordination.VersionedJson;
-import io.etcdagent.daemon.operation.Operation.Result;
 import io.etcdagent.daemon.storage.AtomicFile;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.protocol.OperationEvent;
@@ -186,16 +185,16 @@ public final class OperationHistory implements AutoCloseable {
      * @param operation the state that was saved last, still running
      * @return {@link OperationState#RUNNING} while it is not finished
      */
-    static Result outcome(OperationView operation, Optional<JournalEntry> entry, PendingWork pending) {
+    static OperationResult outcome(OperationView operation, Optional<JournalEntry> entry, PendingWork pending) {
         if (entry.filter(last -> last.operation().equals(operation.id())).isEmpty()) {
-            return Result.of(
+            return OperationResult.of(
                     OperationState.FAILED,
                     "the agent was restarted, and the result could not be saved; see: journalctl -u etcd-agent | grep "
                             + operation.id());
         }
         JournalEntry last = entry.get();
         if (last.failedVerification()) {
-            return Result.of(
+            return OperationResult.of(
                     OperationState.FAILED,
                     last.running()
                             ? pending.words()
@@ -203,21 +202,21 @@ public final class OperationHistory implements AutoCloseable {
         }
         if (last.running()) {
             return last.kind().lastsUntilStart() && pending instanceof PendingWork.StoppedOnPurpose stopped
-                    ? Result.of(OperationState.SUCCEEDED, stopped.words())
-                    : Result.of(
+                    ? OperationResult.of(OperationState.SUCCEEDED, stopped.words())
+                    : OperationResult.of(
                             OperationState.RUNNING,
                             "the agent was restarted in phase " + last.phase().wireName()
                                     + " and is finishing the operation; see: etcd-agentctl status");
         }
         if (last.state() != OperationState.FAILED) {
-            return Result.of(
+            return OperationResult.of(
                     last.state(),
                     last.reboots() && last.state() == OperationState.SUCCEEDED
                             ? "the host was rebooted, and " + operation.memberName() + " (" + operation.memberId()
                                     + ") is healthy again"
                             : "it ended before the agent was restarted");
         }
-        return Result.of(
+        return OperationResult.of(
                 OperationState.FAILED,
                 "the agent was restarted in phase " + last.phase().wireName() + "; "
                         + (last.kind().mayHaveTouchedEtcd(last.phase())

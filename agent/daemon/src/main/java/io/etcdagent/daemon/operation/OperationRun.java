@@ -8,11 +8,11 @@ import io.etcdagent.daemon.coordination.RestartLock;
 import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.gates.RecoverGates.FailureCause;
-import io.etcdagent.daemon.operation.Operation.NotStopped;
-import io.etcdagent.daemon.operation.Operation.Result;
+import io.etcdagent.daemon.time.Poller;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.daemon.unit.UnitState;
+import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.Phase;
@@ -188,9 +188,9 @@ final class OperationRun {
     }
 
     /** Passes the point of no return, unless the operation was cancelled before. */
-    void commit() throws NotStopped {
+    void commit() throws OperationAbortedException {
         if (!stage.compareAndSet(Stage.CANCELLABLE, Stage.COMMITTED) && isCancelled()) {
-            throw NotStopped.cancelled(this);
+            throw OperationAbortedException.canceled();
         }
     }
 
@@ -218,6 +218,11 @@ final class OperationRun {
     void pause(Duration duration) throws InterruptedException {
         events.stillRunning();
         cancelled.await(duration);
+    }
+
+    /** Returns a poller that reports progress between attempts, and stops sleeping if the operation is canceled. */
+    public Poller poller(Duration interval) {
+        return Poller.of(this::pause, interval);
     }
 
     /**
@@ -260,9 +265,9 @@ final class OperationRun {
     // ---- phases ----
 
     /** Begins a phase before the point of no return. If the journal cannot be written, the operation ends. */
-    void begin(Phase phase, String message) throws NotStopped {
+    void begin(Phase phase, String message) throws OperationAbortedException {
         if (isCancelled()) {
-            throw NotStopped.cancelled(this);
+            throw OperationAbortedException.canceled();
         }
         if (request.kind().makesNewMember() && phase.compareTo(Phase.STOP) <= 0) {
             // Unlike a restart, these begin on a member that may be down, and must leave it so if they are undone.
@@ -275,7 +280,7 @@ final class OperationRun {
                 record = Optional.of(deps.record().advance(record.get(), phase));
             }
         } catch (JournalException | CoordinationException e) {
-            throw NotStopped.failed(e.getMessage() + "; " + nothingDone());
+            throw OperationAbortedException.failed(e);
         }
         events.enter(phase, message);
     }
@@ -320,15 +325,15 @@ final class OperationRun {
     }
 
     /** Remembers which run of etcd is to be stopped; saved with the next phase. */
-    void rememberInvocation() throws NotStopped {
+    void rememberInvocation() throws OperationAbortedException {
         entry = entry.before(unitState().invocationId());
     }
 
-    private UnitState unitState() throws NotStopped {
+    private UnitState unitState() throws OperationAbortedException {
         try {
             return deps.unit().state();
         } catch (UnitException e) {
-            throw NotStopped.failed(e.getMessage() + "; " + nothingDone());
+            throw OperationAbortedException.failed(e);
         }
     }
 
@@ -351,14 +356,14 @@ final class OperationRun {
     }
 
     /** Ends the operation with etcd down, because its start would do harm. The record stays. */
-    Result holdDown(HarmfulStartException cause, String problem) {
+    OperationResult holdDown(HarmfulStartException cause, String problem) {
         entry = entry.at(Phase.START).withHeldDown(cause.getMessage());
         deps.journal().writeIfPossible(entry);
         timerRenewal.disarm();
         advanceRecord(Phase.START);
-        return Result.unfinished(
-                (problem.isEmpty() ? "" : problem + "; ") + heldDownMessage(node.label(), cause.getMessage()),
-                List.of(cause.gate()));
+        return OperationResult.unfinished(Notice.of(
+                        (problem.isEmpty() ? "" : problem + "; ") + heldDownMessage(node.label(), cause.getMessage())))
+                .withGates(List.of(cause.gate()));
     }
 
     static String heldDownMessage(String member, String cause) {
@@ -491,27 +496,27 @@ final class OperationRun {
      * Must be called before {@link SafeStop#leaveQueue}, or the next operation in the queue finds the record of one
      * that has ended.
      */
-    Result undo(NotStopped reason) {
+    OperationResult undo(OperationAbortedException reason) {
         timerRenewal.undo();
-        Result result = reason.result();
+        OperationResult result = reason.toResult(request.kind());
         if (recordTried) {
             try {
                 removeRecord();
             } catch (CoordinationException e) {
-                result = result.butLeft(
+                result = result.withPendingCleanup(
                         "the disruption record could not be removed yet; this agent keeps trying: " + e.getMessage());
             }
         }
         try {
             deps.journal().write(withEarlier().undone(result.state()));
         } catch (JournalException e) {
-            result = result.butLeft(e.getMessage());
+            result = result.withPendingCleanup(e.getMessage());
         }
         return result;
     }
 
     /** Like {@link #undo}, for a replacement: starts etcd again if it was running before. */
-    Result undoReplacement(NotStopped reason) {
+    OperationResult undoReplacement(OperationAbortedException reason) {
         if (entry.mayHaveStopped() && !wasKeptDown()) {
             try {
                 deps.starter().start();
@@ -519,7 +524,8 @@ final class OperationRun {
                 say("etcd was not started again. " + e.getMessage());
             } catch (UnitException e) {
                 // systemd may still stop it. Crash recovery undoes the rest once a start is accepted.
-                return reason.result().butLeft("etcd could not be started again yet: " + e.getMessage());
+                return reason.toResult(request.kind())
+                        .withPendingCleanup("etcd could not be started again yet: " + e.getMessage());
             }
         }
         return undo(reason);
@@ -531,7 +537,7 @@ final class OperationRun {
      *
      * @param result how it ends if all can be removed
      */
-    Result finish(String message, CleanUp cleanUp, Result result) {
+    OperationResult finish(String message, CleanUp cleanUp, OperationResult result) {
         entry = entry.at(Phase.CLEANUP);
         deps.journal().writeIfPossible(entry);
         // The record is not updated, because it is removed now.
@@ -539,7 +545,7 @@ final class OperationRun {
         try {
             cleanUp.run();
         } catch (UnitException | CoordinationException e) {
-            return result.butLeft("cleanup failed; this agent keeps trying: " + e.getMessage());
+            return result.withPendingCleanup("cleanup failed; this agent keeps trying: " + e.getMessage());
         }
         entry = entry.ended(result.state());
         deps.journal().writeIfPossible(entry);

@@ -3,7 +3,6 @@ package io.etcdagent.daemon.operation;
 import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.gates.ConfiguredMember;
-import io.etcdagent.daemon.operation.Operation.Result;
 import io.etcdagent.daemon.operation.RequestRefused.Why;
 import io.etcdagent.daemon.time.Deadline;
 import io.etcdagent.daemon.time.Pulse;
@@ -11,6 +10,7 @@ import io.etcdagent.daemon.time.Time;
 import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationEvent;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
@@ -440,7 +440,7 @@ public final class Operations implements AutoCloseable {
         Operation operation = accepted.operation().orElseThrow();
         OperationRequest request = operation.run.request();
         try {
-            Result result = carryOut(operation);
+            OperationResult result = carryOut(operation);
             replaceAgain = result.unfinished() && request.kind().makesNewMember()
                     ? Optional.of(time.after(REPLACE_AGAIN))
                     : Optional.empty();
@@ -471,12 +471,12 @@ public final class Operations implements AutoCloseable {
         return !done.dryRun() && (kind == OperationKind.START || kind.lastsUntilStart() || kind.makesNewMember());
     }
 
-    private static Result carryOut(Operation operation) throws InterruptedException {
+    private static OperationResult carryOut(Operation operation) throws InterruptedException {
         try {
             return operation.run.request().dryRun() ? operation.dryRun() : operation.run();
         } catch (RuntimeException e) {
             log.error("operation {} failed with an internal error", operation.run.id(), e);
-            return Result.unfinished("an internal error ended it; see the agent's log: " + e, List.of());
+            return OperationResult.unfinished(Notice.of("an internal error ended it; see the agent's log: " + e));
         }
     }
 

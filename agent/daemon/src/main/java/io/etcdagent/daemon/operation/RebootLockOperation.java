@@ -19,7 +19,7 @@ final class RebootLockOperation extends Operation {
     }
 
     @Override
-    Result run() throws InterruptedException {
+    OperationResult run() throws InterruptedException {
         try {
             stop.joinQueue();
             stop.awaitGates();
@@ -29,12 +29,12 @@ final class RebootLockOperation extends Operation {
             // Written to the journal before the caller gets an answer, because the agent must find it there after the
             // reboot.
             run.begin(Phase.HOOK, "the host may be rebooted");
-            return Result.of(
+            return OperationResult.of(
                     OperationState.SUCCEEDED,
                     "you can reboot the host of " + run.node().label()
                             + " now; no other member is stopped until it is back; if you do not reboot it:"
                             + " etcd-agentctl reboot-lock release");
-        } catch (NotStopped e) {
+        } catch (OperationAbortedException e) {
             return run.undo(e);
         } finally {
             stop.leaveQueue();

@@ -80,7 +80,7 @@ final class RebuildOperation extends Operation {
     }
 
     @Override
-    Result run() throws InterruptedException {
+    OperationResult run() throws InterruptedException {
         boolean resumed = run.entry().replacesMember();
         try {
             if (!resumed) {
@@ -90,9 +90,9 @@ final class RebuildOperation extends Operation {
                 checkBeforeRename();
             }
             return makeCluster();
-        } catch (NotStopped e) {
+        } catch (OperationAbortedException e) {
             restored.drop();
-            Result result = run.undoReplacement(e);
+            OperationResult result = run.undoReplacement(e);
             if (resumed && !result.unfinished()) {
                 // An earlier process of the agent may have armed it.
                 run.timerRenewal().disarm();
@@ -103,13 +103,14 @@ final class RebuildOperation extends Operation {
         }
     }
 
-    private static Result unfinished(@Nullable String why) {
-        return Result.unfinished("the cluster is not rebuilt yet, and this agent keeps trying: " + why, List.of());
+    private static OperationResult unfinished(@Nullable String why) {
+        return OperationResult.unfinished(
+                "the cluster is not rebuilt yet, and this agent keeps trying: " + why, List.of());
     }
 
     // ---- before anything is changed ----
 
-    private void prepare() throws NotStopped, InterruptedException {
+    private void prepare() throws OperationAbortedException, InterruptedException {
         run.begin(Phase.CHECK, "checking the gates");
         checkBackup();
         Evidence evidence = requireOpenGates(parameters, Optional.empty());
@@ -138,7 +139,7 @@ final class RebuildOperation extends Operation {
                     evidence.situation().lag().sourceIndex().orElse(0),
                     revision));
         } catch (IOException e) {
-            throw NotStopped.failed(RestoredData.describe(e) + "; " + run.nothingDone());
+            throw OperationAbortedException.failed(RestoredData.describe(e) + "; " + run.nothingDone());
         }
         run.begin(Phase.MOVE_ASIDE, "checking the gates again, then putting the new data in place");
     }
@@ -150,7 +151,7 @@ final class RebuildOperation extends Operation {
         }
     }
 
-    private void stopEtcd() throws NotStopped {
+    private void stopEtcd() throws OperationAbortedException {
         run.begin(Phase.STOP, "stopping etcd, which first writes all that it has to its database");
         if (!run.wasKeptDown()) {
             // Restoring can take an hour. If this agent dies meanwhile, etcd is started with its old data.
@@ -159,12 +160,12 @@ final class RebuildOperation extends Operation {
         try {
             deps.unit().stop(SafeStop.STOP_TIMEOUT);
         } catch (UnitException e) {
-            throw NotStopped.failed("etcd could not be stopped; nothing was changed: " + e.getMessage());
+            throw OperationAbortedException.failed("etcd could not be stopped; nothing was changed: " + e.getMessage());
         }
     }
 
     /** Stages the new data, and returns its revision. */
-    private long restore(Evidence evidence) throws NotStopped, InterruptedException {
+    private long restore(Evidence evidence) throws OperationAbortedException, InterruptedException {
         DataSource source = evidence.situation().source();
         run.say("restoring " + source.description() + "; " + describeLoss(evidence));
         long bump =
@@ -173,7 +174,7 @@ final class RebuildOperation extends Operation {
         try {
             run.call("restore", () -> revision.set(restored.make(backup, run.id(), bump)));
         } catch (IOException e) {
-            throw NotStopped.failed(e.getMessage() + "; " + run.nothingDone());
+            throw OperationAbortedException.failed(e.getMessage() + "; " + run.nothingDone());
         }
         return revision.get();
     }
@@ -185,9 +186,10 @@ final class RebuildOperation extends Operation {
     }
 
     /** Any amount of time may have passed since the copy was made, and the agent may have been restarted. */
-    private void checkBeforeRename() throws NotStopped, UnitException, IOException, InterruptedException {
+    private void checkBeforeRename()
+            throws OperationAbortedException, UnitException, IOException, InterruptedException {
         Manifest manifest = restored.readManifest()
-                .orElseThrow(() -> NotStopped.failed("the restored data is gone; " + run.nothingDone()));
+                .orElseThrow(() -> OperationAbortedException.failed("the restored data is gone; " + run.nothingDone()));
         requireNoStartSince(manifest);
         requireOpenGates(manifest.parameters(), Optional.of(manifest.beforeStop()));
         deps.unit().rescueTimer().disarm();
@@ -195,19 +197,21 @@ final class RebuildOperation extends Operation {
         run.commit();
     }
 
-    private void requireNoStartSince(Manifest manifest) throws NotStopped, UnitException, IOException {
+    private void requireNoStartSince(Manifest manifest) throws OperationAbortedException, UnitException, IOException {
         if (!deps.unit().state().isDown() || !restored.fingerprint().equals(manifest.oldFiles())) {
-            throw NotStopped.failed("etcd has run since the new data was made, and may have accepted writes; "
-                    + run.nothingDone() + "; see whether a rebuild is still needed: etcd-agentctl health");
+            throw OperationAbortedException.failed(
+                    "etcd has run since the new data was made, and may have accepted writes; " + run.nothingDone()
+                            + "; see whether a rebuild is still needed: etcd-agentctl health");
         }
     }
 
     private Evidence requireOpenGates(Parameters requested, Optional<BeforeStop> beforeStop)
-            throws NotStopped, InterruptedException {
+            throws OperationAbortedException, InterruptedException {
         Evidence evidence = collectEvidence(requested, beforeStop);
         List<GateView> closed = Gate.closedAmong(gates(evidence));
         if (!closed.isEmpty()) {
-            throw NotStopped.refused("the cluster was not rebuilt: blocked by " + Gate.summary(closed), closed);
+            throw OperationAbortedException.refused(
+                    "the cluster was not rebuilt: blocked by " + Gate.summary(closed), closed);
         }
         return evidence;
     }
@@ -229,7 +233,7 @@ final class RebuildOperation extends Operation {
     // ---- past the point of no return ----
 
     /** Every step can be repeated, because the agent may have been restarted after any of them. */
-    private Result makeCluster() throws UnitException, IOException, JournalException, InterruptedException {
+    private OperationResult makeCluster() throws UnitException, IOException, JournalException, InterruptedException {
         if (!run.entry().startBegan()) {
             // For a moment there is no data, and an etcd that started then would begin a new WAL. A boot may have
             // started it already.
@@ -248,7 +252,7 @@ final class RebuildOperation extends Operation {
         run.goOn(Phase.VERIFY, "waiting for the start gates");
         List<GateView> closed = MemberStart.of(run).awaitBack(deadline);
         if (!closed.isEmpty()) {
-            return Result.unfinished(
+            return OperationResult.unfinished(
                     run.node().label() + " is a cluster of its own, but not healthy yet: " + Gate.summary(closed)
                             + "; this agent keeps trying",
                     closed);
@@ -266,14 +270,14 @@ final class RebuildOperation extends Operation {
                     restored.drop();
                 },
                 others.isEmpty()
-                        ? Result.of(
+                        ? OperationResult.of(
                                 OperationState.SUCCEEDED,
                                 outcome + " Keep the lost hosts off, or their etcd disabled: together they could serve"
                                         + " the old cluster again. Stop etcd on all other hosts, then let them join"
                                         + " one at a time: "
                                         + OtherClusters.joinCommand(
                                                 deps.unit().manualCommands().unit()))
-                        : Result.of(
+                        : OperationResult.of(
                                 OperationState.FAILED,
                                 outcome + " But there is another cluster, " + OtherClusters.words(others)
                                         + ", and clients may write to both. Decide which one stays, stop etcd on all"
@@ -353,16 +357,16 @@ final class RebuildOperation extends Operation {
 
     /** Checks the gates, and reports what each member has and what would be done. */
     @Override
-    Result dryRun() {
+    OperationResult dryRun() {
         try {
             return plan();
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
-            return Result.of(OperationState.CANCELED, "dry run: interrupted");
+            return OperationResult.of(OperationState.CANCELED, "dry run: interrupted");
         }
     }
 
-    private Result plan() throws InterruptedException {
+    private OperationResult plan() throws InterruptedException {
         OperationEvents events = run.events();
         events.enter(Phase.CHECK, "checking the gates for a dry run");
         checkBackup();
@@ -380,7 +384,7 @@ final class RebuildOperation extends Operation {
                                 ? "would bump the revision and mark it compacted, so that watching clients resynchronize"
                                 : RESTART_CLIENTS);
             } catch (IOException e) {
-                return Result.of(OperationState.FAILED, "dry run: " + e.getMessage(), gates);
+                return OperationResult.of(OperationState.FAILED, "dry run: " + e.getMessage(), gates);
             }
             events.enter(Phase.MOVE_ASIDE, "would put that in place; any old data is kept");
             events.enter(Phase.START, "would start etcd as the only member of a new cluster");

@@ -59,7 +59,7 @@ final class RecoverOperation extends Operation {
     }
 
     @Override
-    Result run() throws InterruptedException {
+    OperationResult run() throws InterruptedException {
         if (run.entry().replacesMember()) {
             return resume();
         }
@@ -86,10 +86,10 @@ final class RecoverOperation extends Operation {
             ReplacementPlan plan = plan();
             // If the member was alive after all, it has just been stopped, so the gates are checked again.
             stop.recheckAndCommit();
-            Result result = replacement.begin(plan);
-            return warning.map(result::precededBy).orElse(result);
-        } catch (NotStopped e) {
-            Result result = run.undoReplacement(e);
+            OperationResult result = replacement.begin(plan);
+            return warning.map(result::withDetail).orElse(result);
+        } catch (OperationAbortedException e) {
+            OperationResult result = run.undoReplacement(e);
             stop.leaveQueue();
             if (!result.unfinished()) {
                 // Otherwise crash recovery still has to remove the record from the rebuilt cluster.
@@ -108,7 +108,7 @@ final class RecoverOperation extends Operation {
      *
      * @return the cluster to go back to if the recovery ends without a change; empty if the agent was not moved
      */
-    private Optional<MemberList> followRebuiltCluster() throws NotStopped {
+    private Optional<MemberList> followRebuiltCluster() throws OperationAbortedException {
         OtherClusters clusters = deps.repairs().clusters();
         Optional<MemberList> rebuilt = clusters.rebuilt();
         if (rebuilt.isEmpty()) {
@@ -118,7 +118,7 @@ final class RecoverOperation extends Operation {
         FailureCause cause = new RebuiltCluster(deps, preview).cause();
         List<GateView> closed = Gate.closedAmong(deps.gates().beforeJoining(run.request(), preview, cause));
         if (!closed.isEmpty()) {
-            throw NotStopped.refused(run.nothingDone() + ": blocked by " + Gate.summary(closed), closed);
+            throw OperationAbortedException.refused(run.nothingDone() + ": blocked by " + Gate.summary(closed), closed);
         }
         Optional<MemberList> previous = deps.cluster().members();
         run.failureCause(() -> cause);
@@ -129,14 +129,14 @@ final class RecoverOperation extends Operation {
     }
 
     /** Takes a snapshot of a healthy follower if there is one, because the leader has enough to do. */
-    private void takeSnapshot() throws NotStopped {
+    private void takeSnapshot() throws OperationAbortedException {
         run.begin(Phase.SNAPSHOT, "taking a snapshot of a healthy member");
         ClusterView cluster = deps.cluster();
         MemberObservation source = cluster.observations().stream()
                 .filter(seen -> !seen.member().learner() && cluster.isHealthy(seen.member()))
                 .min(Comparator.comparing(MemberObservation::leads))
-                .orElseThrow(() ->
-                        NotStopped.failed("there is no healthy member to take a snapshot from; nothing was changed"));
+                .orElseThrow(() -> OperationAbortedException.failed(
+                        "there is no healthy member to take a snapshot from; nothing was changed"));
         String label = source.member().label();
         try {
             VerifiedSnapshot taken = deps.repairs()
@@ -148,18 +148,18 @@ final class RecoverOperation extends Operation {
             run.say("the snapshot of " + label + ", " + FileSize.format(taken.bytes()) + ", SHA-256 " + taken.sha256()
                     + ", is verified and saved: " + taken.path());
         } catch (SnapshotException e) {
-            throw NotStopped.failed(
+            throw OperationAbortedException.failed(
                     "no snapshot of " + label + " could be taken, so nothing was changed: " + e.getMessage());
         }
     }
 
     /** If an earlier operation left a record of this member, that record stays until the point of no return. */
-    private void writeOrReuseRecord() throws NotStopped {
+    private void writeOrReuseRecord() throws OperationAbortedException {
         Optional<Disruption> earlier;
         try {
             earlier = run.findRecord();
         } catch (CoordinationException e) {
-            throw NotStopped.failed(e.getMessage() + "; nothing was changed");
+            throw OperationAbortedException.failed(e.getMessage() + "; nothing was changed");
         }
         if (earlier.isPresent()) {
             run.begin(
@@ -171,19 +171,21 @@ final class RecoverOperation extends Operation {
         }
     }
 
-    private void keepEtcdDown() throws NotStopped {
+    private void keepEtcdDown() throws OperationAbortedException {
         try {
             deps.unit().stop(SafeStop.STOP_TIMEOUT);
         } catch (UnitException e) {
-            throw NotStopped.failed("the dead etcd could not be stopped; nothing was changed: " + e.getMessage());
+            throw OperationAbortedException.failed(
+                    "the dead etcd could not be stopped; nothing was changed: " + e.getMessage());
         }
     }
 
-    private ReplacementPlan plan() throws NotStopped {
+    private ReplacementPlan plan() throws OperationAbortedException {
         ClusterView cluster = deps.cluster();
         Optional<ConfiguredMember> configured = deps.configured().get();
         if (configured.isEmpty() || cluster.members().isEmpty()) {
-            throw NotStopped.failed("it is no longer known which member to replace; nothing was changed");
+            throw OperationAbortedException.failed(
+                    "it is no longer known which member to replace; nothing was changed");
         }
         return new Situation(configured.get(), cluster).plan();
     }
@@ -191,7 +193,7 @@ final class RecoverOperation extends Operation {
     // ---- after a restart of the agent ----
 
     /** Continues past the point of no return, where an earlier process of this agent, or an earlier attempt, ended. */
-    private Result resume() throws InterruptedException {
+    private OperationResult resume() throws InterruptedException {
         Phase phase = run.entry().phase();
         run.events().enter(phase, "resuming the replacement in phase " + phase.wireName());
         Optional.ofNullable(run.entry().replacement())
@@ -203,10 +205,11 @@ final class RecoverOperation extends Operation {
             } else {
                 stop.writeRecordAnew();
             }
-        } catch (CoordinationException | NotStopped e) {
-            return Result.unfinished("the replacement waits for its disruption record: " + e.getMessage(), List.of());
+        } catch (CoordinationException | OperationAbortedException e) {
+            return OperationResult.unfinished(
+                    "the replacement waits for its disruption record: " + e.getMessage(), List.of());
         }
-        Optional<Result> obstacle = phase == Phase.REMOVE ? obstacleToRemoval() : Optional.empty();
+        Optional<OperationResult> obstacle = phase == Phase.REMOVE ? obstacleToRemoval() : Optional.empty();
         return obstacle.isPresent() ? obstacle.get() : replacement.goOn();
     }
 
@@ -217,11 +220,11 @@ final class RecoverOperation extends Operation {
      *
      * @return how the recovery ends for now; empty if it can continue
      */
-    private Optional<Result> obstacleToRemoval() {
+    private Optional<OperationResult> obstacleToRemoval() {
         ClusterView cluster = deps.cluster();
         if (cluster.members().isEmpty() || cluster.listStale()) {
             // Without a confirmed member list, the member might seem to be removed already.
-            return Optional.of(Result.unfinished(
+            return Optional.of(OperationResult.unfinished(
                     "the removal waits for a member list that a quorum confirms; this agent keeps trying", List.of()));
         }
         Optional<Member> dead = run.plan().removed().flatMap(cluster::find);
@@ -235,9 +238,10 @@ final class RecoverOperation extends Operation {
             String words = label + " is healthy again, because somebody started it; it is not replaced";
             try {
                 cleanUp(run.entry(), deps);
-                return Optional.of(Result.of(OperationState.FAILED, words));
+                return Optional.of(OperationResult.of(OperationState.FAILED, words));
             } catch (CoordinationException | JournalException e) {
-                return Optional.of(Result.unfinished(words + "; cleanup failed: " + e.getMessage(), List.of()));
+                return Optional.of(
+                        OperationResult.unfinished(words + "; cleanup failed: " + e.getMessage(), List.of()));
             }
         }
         List<GateView> closed = Gate.closedAmong(deps.gates().dryRun(run.request())).stream()
@@ -245,7 +249,7 @@ final class RecoverOperation extends Operation {
                 .toList();
         return closed.isEmpty()
                 ? Optional.empty()
-                : Optional.of(Result.unfinished(
+                : Optional.of(OperationResult.unfinished(
                         "the removal of " + label + " is blocked by " + Gate.summary(closed)
                                 + "; this agent continues when that is fixed",
                         closed));
@@ -318,7 +322,7 @@ final class RecoverOperation extends Operation {
 
     /** Checks the gates, and reports what a recovery would do to this cluster. */
     @Override
-    Result dryRun() {
+    OperationResult dryRun() {
         run.events().enter(Phase.CHECK, "checking the gates for a dry run");
         Optional<MemberList> rebuilt = deps.repairs().clusters().rebuilt();
         List<GateView> gates;

@@ -1,6 +1,7 @@
 package io.etcdagent.daemon.operation;
 
 import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.Problem.ConflictView;
 import java.util.List;
 import java.util.Optional;
@@ -27,30 +28,42 @@ public final class RequestRefused extends Exception {
     }
 
     private final Why why;
-    private final String words;
+    private final transient Notice notice;
     private final transient Optional<ConflictView> inTheWay;
     private final transient List<GateView> closedGates;
 
-    private RequestRefused(Why why, String words, Optional<ConflictView> inTheWay, List<GateView> closedGates) {
-        super(words);
+    private RequestRefused(Why why, Notice notice, Optional<ConflictView> inTheWay, List<GateView> closedGates) {
+        super(notice.text());
         this.why = why;
-        this.words = words;
+        this.notice = notice;
         this.inTheWay = inTheWay;
         this.closedGates = closedGates;
     }
 
     public RequestRefused(Why why, String words) {
-        this(why, words, Optional.empty(), List.of());
+        this(why, Notice.of(words));
+    }
+
+    public RequestRefused(Why why, Notice notice) {
+        this(why, notice, Optional.empty(), List.of());
     }
 
     /** Refused because of this operation or rollout. */
     public RequestRefused(Why why, String words, ConflictView inTheWay) {
-        this(why, words, Optional.of(inTheWay), List.of());
+        this(why, Notice.of(words), inTheWay);
+    }
+
+    public RequestRefused(Why why, Notice notice, ConflictView inTheWay) {
+        this(why, notice, Optional.of(inTheWay), List.of());
     }
 
     /** Refused by these gates. */
     public RequestRefused(String words, List<GateView> closedGates) {
-        this(Why.GATE, words, Optional.empty(), closedGates);
+        this(Notice.of(words), closedGates);
+    }
+
+    public RequestRefused(Notice notice, List<GateView> closedGates) {
+        this(Why.GATE, notice, Optional.empty(), closedGates);
     }
 
     public Why why() {
@@ -58,7 +71,11 @@ public final class RequestRefused extends Exception {
     }
 
     public String words() {
-        return words;
+        return notice.text();
+    }
+
+    public Notice notice() {
+        return notice;
     }
 
     /** The operation or rollout that is in the way, if there is one. */

@@ -36,19 +36,19 @@ final class RestartOperation extends Operation {
     }
 
     /** The immediate result if the step has nothing to do, or if that cannot be determined; otherwise empty. */
-    private Optional<Result> needless() {
+    private Optional<OperationResult> needless() {
         try {
             Optional<String> why =
                     between.isEmpty() ? Optional.empty() : deps.steps().skipReason(between.get());
-            return why.map(words -> Result.of(OperationState.SUCCEEDED, words + "; " + run.nothingDone()));
+            return why.map(words -> OperationResult.of(OperationState.SUCCEEDED, words + "; " + run.nothingDone()));
         } catch (UnitException e) {
-            return Optional.of(Result.of(OperationState.FAILED, e.getMessage() + "; " + run.nothingDone()));
+            return Optional.of(OperationResult.of(OperationState.FAILED, e.getMessage() + "; " + run.nothingDone()));
         }
     }
 
     @Override
-    Result run() throws InterruptedException {
-        Optional<Result> needless = needless();
+    OperationResult run() throws InterruptedException {
+        Optional<OperationResult> needless = needless();
         if (needless.isPresent()) {
             return needless.get();
         }
@@ -67,7 +67,7 @@ final class RestartOperation extends Operation {
                 problem = runStep(between.get());
             }
             return MemberStart.bringBack(run, problem);
-        } catch (NotStopped e) {
+        } catch (OperationAbortedException e) {
             return run.undo(e);
         } finally {
             stop.leaveQueue();
@@ -75,7 +75,7 @@ final class RestartOperation extends Operation {
     }
 
     @Override
-    Result dryRun() {
+    OperationResult dryRun() {
         return needless().orElseGet(super::dryRun);
     }
 

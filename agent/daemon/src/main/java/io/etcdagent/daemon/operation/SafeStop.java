@@ -10,7 +10,6 @@ import io.etcdagent.daemon.etcd.KeyValue;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.MemberStatus;
 import io.etcdagent.daemon.gates.Gate;
-import io.etcdagent.daemon.operation.Operation.NotStopped;
 import io.etcdagent.daemon.time.Deadline;
 import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.daemon.unit.UnitState;
@@ -64,24 +63,24 @@ final class SafeStop {
     }
 
     /** Joins the queue for the restart lock, and returns when this operation holds it. */
-    void joinQueue() throws NotStopped, InterruptedException {
+    void joinQueue() throws OperationAbortedException, InterruptedException {
         run.begin(Phase.QUEUE, "requesting the restart lock");
         try {
             takeLock();
         } catch (CoordinationException e) {
             if (lock.isPresent()) {
-                throw NotStopped.failed(e.getMessage());
+                throw OperationAbortedException.failed(e.getMessage());
             }
             // Usually there is no quorum, and the gates explain that better than a call without an answer.
             List<GateView> closed = Gate.closedAmong(deps.gates().dryRun(run.request()));
             String words = e.getMessage() + "; " + run.nothingDone();
             throw closed.isEmpty()
-                    ? NotStopped.failed(words)
-                    : NotStopped.refused(words + "; blocked by " + Gate.summary(closed), closed);
+                    ? OperationAbortedException.failed(words)
+                    : OperationAbortedException.refused(words + "; blocked by " + Gate.summary(closed), closed);
         }
     }
 
-    private void takeLock() throws NotStopped, CoordinationException, InterruptedException {
+    private void takeLock() throws OperationAbortedException, CoordinationException, InterruptedException {
         RestartLock.Claim joined = deps.lock().join(run.disruption());
         lock = Optional.of(joined);
         run.whenCancelled(joined::wake);
@@ -100,7 +99,7 @@ final class SafeStop {
             }
         });
         if (!held) {
-            throw NotStopped.cancelled(run);
+            throw OperationAbortedException.canceled();
         }
     }
 
@@ -111,7 +110,7 @@ final class SafeStop {
     }
 
     /** Waits until every gate is open. Refuses when the request's patience is over. */
-    void awaitGates() throws NotStopped, InterruptedException {
+    void awaitGates() throws OperationAbortedException, InterruptedException {
         run.begin(Phase.CHECK, "checking the gates");
         Deadline patience = deps.time().after(run.patience());
         while (true) {
@@ -125,7 +124,7 @@ final class SafeStop {
                 return;
             }
             if (run.isCancelled()) {
-                throw NotStopped.cancelled(run);
+                throw OperationAbortedException.canceled();
             }
             if (patience.passed()) {
                 throw refusedBy(closed);
@@ -135,17 +134,17 @@ final class SafeStop {
         }
     }
 
-    private NotStopped refusedBy(List<GateView> closed) {
-        return NotStopped.refused(run.nothingDone() + ": blocked by " + Gate.summary(closed), closed);
+    private OperationAbortedException refusedBy(List<GateView> closed) {
+        return OperationAbortedException.refused(closed);
     }
 
     /**
      * Transfers leadership to another voter if this member leads, so that no election is needed and no write waits.
      * Returns when the new leader confirms it.
      *
-     * @throws NotStopped if leadership was not transferred
+     * @throws OperationAbortedException if leadership was not transferred
      */
-    void transferLeadership() throws NotStopped, InterruptedException {
+    void transferLeadership() throws OperationAbortedException, InterruptedException {
         run.begin(Phase.MOVE_LEADER, "making sure that another member leads");
         ClusterView cluster = deps.cluster();
         run.recordBaseline(cluster);
@@ -165,7 +164,7 @@ final class SafeStop {
         try {
             deps.localMember().moveLeader(next.get().member().id(), TRANSFER_TIMEOUT);
         } catch (EtcdException e) {
-            throw NotStopped.failed("leadership could not be transferred to " + label + ": "
+            throw OperationAbortedException.failed("leadership could not be transferred to " + label + ": "
                     + e.getMessage() + "; "
                     + run.nothingDone() + "; try again when the cluster is stable");
         }
@@ -182,7 +181,7 @@ final class SafeStop {
                         other.status().map(MemberStatus::raftAppliedIndex).orElse(0L)));
     }
 
-    private void awaitConfirmation(MemberObservation next) throws NotStopped, InterruptedException {
+    private void awaitConfirmation(MemberObservation next) throws OperationAbortedException, InterruptedException {
         EtcdConnection witness = deps.connections().to(next.endpoint().orElseThrow());
         Deadline deadline = deps.time().after(TRANSFER_TIMEOUT);
         String last = "it did not answer";
@@ -201,18 +200,19 @@ final class SafeStop {
             }
             run.pause(ASK_LEADER_AGAIN);
         }
-        throw NotStopped.failed("leadership was transferred to " + next.member().label()
+        throw OperationAbortedException.failed("leadership was transferred to "
+                + next.member().label()
                 + ", but that member did not confirm it within " + TRANSFER_TIMEOUT.toSeconds() + " s (" + last + "); "
                 + run.nothingDone());
     }
 
     /** Writes the disruption record. From now on nobody else stops anything. */
-    void writeRecord() throws NotStopped {
+    void writeRecord() throws OperationAbortedException {
         run.begin(Phase.RECORD, "writing the disruption record");
         try {
             run.writeRecord(lock.orElseThrow().place());
         } catch (CoordinationException e) {
-            throw NotStopped.failed(e.getMessage());
+            throw OperationAbortedException.failed(e.getMessage());
         }
     }
 
@@ -220,7 +220,7 @@ final class SafeStop {
      * Writes the record again for an operation past its point of no return, if somebody removed it: the other members
      * must not be stopped now. Waits for the restart lock like any operation.
      */
-    void writeRecordAnew() throws NotStopped, CoordinationException, InterruptedException {
+    void writeRecordAnew() throws OperationAbortedException, CoordinationException, InterruptedException {
         try {
             takeLock();
             run.writeRecord(lock.orElseThrow().place());
@@ -234,30 +234,30 @@ final class SafeStop {
      *
      * @param stopWithin how soon etcd must be stopped: the timer counts from now, and must not elapse before
      */
-    void armRescueTimer(Duration stopWithin) throws NotStopped {
+    void armRescueTimer(Duration stopWithin) throws OperationAbortedException {
         run.begin(Phase.ARM_TIMER, deps.unit().rescueTimer().description());
         run.timerRenewal().armed();
         stopBy = Optional.of(deps.time().after(stopWithin));
         try {
             deps.unit().rescueTimer().arm();
         } catch (UnitException e) {
-            throw NotStopped.failed(
+            throw OperationAbortedException.failed(
                     "the rescue timer could not be armed, and without it nothing is stopped: " + e.getMessage());
         }
     }
 
     /** Disarms the rescue timer: if an earlier operation left it armed, it would start an etcd that must stay down. */
-    void disarmRescueTimer() throws NotStopped {
+    void disarmRescueTimer() throws OperationAbortedException {
         run.begin(Phase.ARM_TIMER, "disarming the rescue timer, so that etcd stays down");
         try {
             deps.unit().rescueTimer().disarm();
         } catch (UnitException e) {
-            throw NotStopped.failed(e.getMessage() + "; " + run.nothingDone());
+            throw OperationAbortedException.failed(e.getMessage() + "; " + run.nothingDone());
         }
     }
 
     /** Checks every gate again, now that the record is written. */
-    void recheck() throws NotStopped {
+    void recheck() throws OperationAbortedException {
         evidenceUntil = Optional.of(deps.time().after(EVIDENCE_LASTS));
         List<GateView> closed = Gate.closedAmong(deps.gates().underLock(run, lock.orElseThrow(), true));
         if (!closed.isEmpty()) {
@@ -269,16 +269,16 @@ final class SafeStop {
      * Checks the gates as late as possible, and passes the point of no return. The next phase must be in the journal
      * already, because writing it may take long on a bad disk, which may be the reason for the restart.
      */
-    void recheckAndCommit() throws NotStopped {
+    void recheckAndCommit() throws OperationAbortedException {
         recheck();
         if (stopBy.isPresent()) {
             requireRescueTimer();
         }
         if (lock.orElseThrow().lost()) {
-            throw NotStopped.failed("the restart lock may have expired; " + run.nothingDone());
+            throw OperationAbortedException.failed("the restart lock may have expired; " + run.nothingDone());
         }
         if (Stream.of(evidenceUntil, stopBy).flatMap(Optional::stream).anyMatch(Deadline::passed)) {
-            throw NotStopped.failed(
+            throw OperationAbortedException.failed(
                     "this host was paused, so the last checks are out of date; " + run.nothingDone() + "; try again");
         }
         run.commit();
@@ -288,11 +288,11 @@ final class SafeStop {
      * Makes sure that the timer is still armed, because somebody may have disarmed it. It cannot have elapsed, see
      * {@link #stopEtcd}.
      */
-    private void requireRescueTimer() throws NotStopped {
+    private void requireRescueTimer() throws OperationAbortedException {
         try {
             deps.unit().rescueTimer().requireArmed();
         } catch (UnitException e) {
-            throw NotStopped.failed("without the rescue timer nothing is stopped: " + e.getMessage());
+            throw OperationAbortedException.failed("without the rescue timer nothing is stopped: " + e.getMessage());
         }
     }
 
@@ -307,16 +307,17 @@ final class SafeStop {
      * and arms the timer again before it does anything else.
      *
      * @return what went wrong, empty when etcd is down
-     * @throws NotStopped if the same etcd is still running
+     * @throws OperationAbortedException if the same etcd is still running
      */
-    String stopEtcd() throws NotStopped {
+    String stopEtcd() throws OperationAbortedException {
         String problem = "";
         try {
             deps.unit().stop(STOP_TIMEOUT);
         } catch (UnitException e) {
             log.warn("etcd of {} did not stop properly: {}", run.node().label(), e.getMessage());
             if (takeBackStop()) {
-                throw NotStopped.failed("etcd could not be stopped and is still running: " + e.getMessage());
+                throw OperationAbortedException.failed(
+                        "etcd could not be stopped and is still running: " + e.getMessage());
             }
             problem = "etcd did not stop properly: " + e.getMessage();
         }

@@ -1,12 +1,10 @@
 package io.etcdagent.daemon.operation;
 
 import io.etcdagent.daemon.coordination.CoordinationException;
-import io.etcdagent.daemon.gates.Gate;
 import io.etcdagent.daemon.gates.NextStartGate;
 import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
-import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.Phase;
 import java.util.List;
 import org.slf4j.Logger;
@@ -26,14 +24,11 @@ final class StartOperation extends Operation {
     }
 
     @Override
-    Result run() throws InterruptedException {
+    OperationResult run() throws InterruptedException {
         run.inheritBaseline(deps.cluster());
         GateView gate = gate();
         if (!gate.passed()) {
-            return Result.of(
-                    OperationState.REFUSED,
-                    run.nothingDone() + ": blocked by " + Gate.summary(List.of(gate)),
-                    List.of(gate));
+            return OperationResult.refused(run.request().kind(), List.of(gate));
         }
         try {
             // This finds any record of this member, regardless of who stopped it.
@@ -48,7 +43,7 @@ final class StartOperation extends Operation {
     }
 
     @Override
-    Result dryRun() {
+    OperationResult dryRun() {
         run.events().enter(Phase.CHECK, "checking the gates for a dry run");
         return endOfDryRun(List.of(gate()));
     }

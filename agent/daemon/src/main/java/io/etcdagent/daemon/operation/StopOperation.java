@@ -17,7 +17,7 @@ final class StopOperation extends Operation {
     }
 
     @Override
-    Result run() throws InterruptedException {
+    OperationResult run() throws InterruptedException {
         try {
             stop.joinQueue();
             stop.awaitGates();
@@ -40,11 +40,11 @@ final class StopOperation extends Operation {
             }
             // In the journal this operation stays running until a start.
             run.goOn(Phase.HOOK, "etcd is down and stays down until it is started again");
-            return Result.of(
+            return OperationResult.of(
                     OperationState.SUCCEEDED,
                     run.node().label()
                             + " is stopped, and no other member is stopped until you start it: etcd-agentctl start");
-        } catch (NotStopped e) {
+        } catch (OperationAbortedException e) {
             return run.undo(e);
         } finally {
             stop.leaveQueue();

@@ -152,6 +152,7 @@ public final class Samples {
                 TIME,
                 null,
                 List.of(gates),
+                null,
                 null);
     }
 

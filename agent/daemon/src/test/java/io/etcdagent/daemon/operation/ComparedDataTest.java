@@ -13,7 +13,6 @@ import io.etcdagent.daemon.etcd.EtcdException;
 import io.etcdagent.daemon.etcd.KvHash;
 import io.etcdagent.daemon.gates.ConfiguredMember;
 import io.etcdagent.daemon.operation.DependenciesBesideOneMember.MemoryJournal;
-import io.etcdagent.daemon.operation.Operation.Result;
 import io.etcdagent.daemon.testing.QuickTime;
 import io.etcdagent.daemon.testing.SampleCluster;
 import io.etcdagent.daemon.testing.Seen;
@@ -65,7 +64,7 @@ final class ComparedDataTest {
 
     @Test
     void twoMembersGetTheTimeThatTheyNeedAndTheLeaderIsLeftAlone() throws Exception {
-        Result result = replacement().goOn();
+        OperationResult result = replacement().goOn();
 
         assertEquals(OperationState.SUCCEEDED, result.state(), result.message());
         assertTrue(result.message().contains("the same hash as those of m3"), result.message());
@@ -76,7 +75,7 @@ final class ComparedDataTest {
     void aMemberThatNeedsTooLongIsNotAskedAgainAndTheRecoveryEnds() throws Exception {
         hashing = Duration.ofHours(1);
 
-        Result result = replacement().goOn();
+        OperationResult result = replacement().goOn();
 
         assertEquals(OperationState.SUCCEEDED, result.state(), result.message());
         assertFalse(result.unfinished());
@@ -90,7 +89,7 @@ final class ComparedDataTest {
         dies = true;
         hashing = Duration.ofHours(1);
 
-        Result result = replacement().goOn();
+        OperationResult result = replacement().goOn();
 
         assertTrue(result.unfinished(), result.message());
         assertTrue(result.message().contains("unit-active"), result.message());
@@ -101,7 +100,7 @@ final class ComparedDataTest {
     void aDifferenceIsFoundOnceAndWaitsForAPerson() throws Exception {
         hashOfM3 = 7;
 
-        Result result = replacement().goOn();
+        OperationResult result = replacement().goOn();
 
         assertEquals(OperationState.FAILED, result.state(), result.message());
         assertFalse(result.unfinished());

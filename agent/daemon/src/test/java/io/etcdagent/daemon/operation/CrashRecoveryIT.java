@@ -12,7 +12,6 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import io.etcdagent.daemon.cluster.HealthObservation;
 import io.etcdagent.daemon.coordination.DisruptionRecord;
 import io.etcdagent.daemon.operation.DependenciesBesideOneMember.MemoryJournal;
-import io.etcdagent.daemon.operation.Operation.NotStopped;
 import io.etcdagent.daemon.preflight.PreflightFinding;
 import io.etcdagent.daemon.testing.QuickTime;
 import io.etcdagent.daemon.testing.SampleCluster;
@@ -429,13 +428,13 @@ class CrashRecoveryIT {
 
         OperationRun refused = recovery();
         refused.begin(Phase.CHECK, "checking the gates");
-        refused.undo(NotStopped.refused("closed", List.of()));
+        refused.undo(OperationAbortedException.refused("closed", List.of()));
         assertEquals(restart, journal.entry);
 
         recovery().begin(Phase.CHECK, "checking the gates");
         OperationRun anotherAfterItsAgentDied = recovery();
         anotherAfterItsAgentDied.begin(Phase.CHECK, "checking the gates");
-        anotherAfterItsAgentDied.undo(NotStopped.refused("closed", List.of()));
+        anotherAfterItsAgentDied.undo(OperationAbortedException.refused("closed", List.of()));
         assertEquals(restart, journal.entry);
 
         recovery().begin(Phase.CHECK, "checking the gates");
@@ -453,7 +452,7 @@ class CrashRecoveryIT {
         Dependencies blind =
                 beside.with(unit, () -> SampleCluster.of(3).noList().seen(), journal, time);
 
-        Operation.Result result = new RecoverOperation(run(removal, blind)).run();
+        OperationResult result = new RecoverOperation(run(removal, blind)).run();
 
         assertTrue(result.unfinished());
         assertTrue(result.message().contains("waits for a member list"), result.message());
@@ -477,7 +476,7 @@ class CrashRecoveryIT {
                     quick,
                     Optional.of(SampleCluster.configured("m1", Optional.empty(), SampleCluster.peerUrl(1))));
 
-            Operation.Result result = new RecoverOperation(run(begun, dependencies)).run();
+            OperationResult result = new RecoverOperation(run(begun, dependencies)).run();
 
             assertEquals(OperationState.SUCCEEDED, result.state(), result.message());
         }
@@ -491,8 +490,7 @@ class CrashRecoveryIT {
                 .replacing(new ReplacementPlan(null, NODE.member().hex(), false));
         unit.breakDown();
 
-        Operation.Result result =
-                new RecoverOperation(run(joining, beside.with(unit, this::look, journal, time))).run();
+        OperationResult result = new RecoverOperation(run(joining, beside.with(unit, this::look, journal, time))).run();
 
         assertTrue(result.unfinished());
         assertEquals(List.of(), unit.armed());

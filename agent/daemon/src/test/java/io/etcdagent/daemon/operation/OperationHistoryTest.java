@@ -7,7 +7,6 @@ import static io.etcdagent.daemon.operation.DependenciesBesideOneMember.request;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import io.etcdagent.daemon.operation.Operation.Result;
 import io.etcdagent.daemon.operation.OperationHistory.Saved;
 import io.etcdagent.daemon.testing.TestTime;
 import io.etcdagent.daemon.time.Pulse;
@@ -117,13 +116,13 @@ final class OperationHistoryTest {
         assertOutcome(OperationState.SUCCEEDED, "kept down", stop, new PendingWork.StoppedOnPurpose("kept down"));
 
         // The journal has only the entry of the newest operation that wrote one.
-        Result unknown = OperationHistory.outcome(events("op-2").view(), Optional.of(cutOff), nothing);
+        OperationResult unknown = OperationHistory.outcome(events("op-2").view(), Optional.of(cutOff), nothing);
         assertTrue(unknown.message().contains("the result could not be saved"), unknown::toString);
     }
 
     private void assertOutcome(OperationState state, String words, JournalEntry entry, PendingWork pending) {
         OperationEvents events = new OperationEvents(entry, NODE.memberName(), pulse(), time);
-        Result outcome = OperationHistory.outcome(events.view(), Optional.of(entry), pending);
+        OperationResult outcome = OperationHistory.outcome(events.view(), Optional.of(entry), pending);
         assertEquals(state, outcome.state(), outcome::toString);
         assertTrue(outcome.message().contains(words), outcome::toString);
     }
@@ -137,7 +136,7 @@ final class OperationHistoryTest {
             Await.until("that event could not be written", SOON, log::lines, lines -> !lines.isEmpty());
         }
         Files.delete(inTheWay);
-        events.end(Result.of(OperationState.SUCCEEDED, "done"));
+        events.end(OperationResult.of(OperationState.SUCCEEDED, "done"));
 
         afterARestart(events);
     }
@@ -193,7 +192,7 @@ final class OperationHistoryTest {
     void aDiskThatTakesNothingKeepsNothingFromGoingOn() throws Exception {
         Files.writeString(state.resolve("operations"), "in the way");
         OperationEvents events = written(ID);
-        events.end(Result.of(OperationState.SUCCEEDED, "done"));
+        events.end(OperationResult.of(OperationState.SUCCEEDED, "done"));
         assertEquals(OperationState.SUCCEEDED, events.view().state());
         assertEquals(List.of(), newestFirst());
     }
@@ -206,7 +205,7 @@ final class OperationHistoryTest {
         List<Long> told = new ArrayList<>();
 
         events.listen(2, event -> told.add(event.sequence()));
-        events.end(Result.of(OperationState.SUCCEEDED, "done"));
+        events.end(OperationResult.of(OperationState.SUCCEEDED, "done"));
 
         assertEquals(List.of(3L, 4L), told);
     }
@@ -220,7 +219,7 @@ final class OperationHistoryTest {
 
             events.enter(Phase.CHECK, "asking");
             assertEquals(List.of(), audit.lines());
-            events.end(Result.of(OperationState.FAILED, "no quorum"));
+            events.end(OperationResult.of(OperationState.FAILED, "no quorum"));
 
             String line = "nobody restart " + ID + " of m1 (8000000000000001) -> failed in phase check: no quorum";
             assertEquals(List.of(line), atTheEnd);

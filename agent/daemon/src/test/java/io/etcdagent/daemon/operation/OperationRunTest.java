@@ -11,7 +11,6 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.etcd.EtcdException;
 import io.etcdagent.daemon.operation.DependenciesBesideOneMember.MemoryJournal;
-import io.etcdagent.daemon.operation.Operation.NotStopped;
 import io.etcdagent.daemon.testing.QuickTime;
 import io.etcdagent.daemon.testing.TestConnections;
 import io.etcdagent.daemon.time.Pulse;
@@ -67,7 +66,7 @@ class OperationRunTest {
         assertTrue(run.cancel());
         assertTrue(run.cancel(), "saying it twice is saying it once");
 
-        assertThrows(NotStopped.class, run::commit);
+        assertThrows(OperationAbortedException.class, run::commit);
         assertTrue(run.isCancelled());
     }
 
@@ -114,7 +113,7 @@ class OperationRunTest {
         try {
             run.commit();
             return true;
-        } catch (NotStopped e) {
+        } catch (OperationAbortedException e) {
             return false;
         }
     }

@@ -119,8 +119,7 @@ class SafetyRulesTest {
                     Simulation.AGENTS,
                     new Change(
                             "operation/OperationRun",
-                            "catch (JournalException | CoordinationException e) { throw NotStopped.failed("
-                                    + "e.getMessage() + \"; \" + nothingDone()); }",
+                            "catch (JournalException | CoordinationException e) { throw OperationAbortedException.failed(e); }",
                             "catch (JournalException | CoordinationException e) {"
                                     + " log.warn(\"it is taken all the same\"); }")),
             new Rule(

@@ -1,0 +1,83 @@
+package io.etcdagent.daemon.operation;
+
+import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.Notice;
+import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.OperationState;
+import io.etcdagent.protocol.OperationView.DbSizeChange;
+import java.util.List;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The outcome of an operation.
+ *
+ * @param gates the gates that failed, or all gates after a dry run
+ * @param unfinished whether {@link CrashRecovery} has work left: a member that is not healthy, or a disruption record or
+ *     checkpoint that could not be cleared
+ * @param space the size of the database files before and after a successful defragmentation
+ */
+public record OperationResult(
+        OperationState state,
+        Notice notice,
+        List<GateView> gates,
+        boolean unfinished,
+        @Nullable DbSizeChange space) {
+
+    public static OperationResult of(OperationState state, String summary) {
+        return of(state, Notice.of(summary));
+    }
+
+    public static OperationResult of(OperationState state, Notice notice) {
+        return new OperationResult(state, notice, List.of(), false, null);
+    }
+
+    public static OperationResult of(OperationState state, String summary, List<GateView> gates) {
+        return of(state, summary).withGates(gates);
+    }
+
+    public static OperationResult unfinished(String summary, List<GateView> gates) {
+        return unfinished(Notice.of(summary)).withGates(gates);
+    }
+
+    /** Returns a failure that leaves work for {@link CrashRecovery}. */
+    public static OperationResult unfinished(Notice notice) {
+        return new OperationResult(OperationState.FAILED, notice, List.of(), true, null);
+    }
+
+    /** Returns the result of an operation that was refused by the given gates. */
+    public static OperationResult refused(OperationKind kind, List<GateView> failedGates) {
+        return of(OperationState.REFUSED, abortSummary(kind, OperationState.REFUSED))
+                .withGates(failedGates);
+    }
+
+    /** Returns the summary for an operation that had no effect, such as "Restart refused. Nothing was stopped." */
+    static String abortSummary(OperationKind kind, OperationState state) {
+        return kind.displayName() + " " + state.wireName() + ". " + kind.noChangeMessage();
+    }
+
+    public OperationResult withNotice(Notice newNotice) {
+        return new OperationResult(state, newNotice, gates, unfinished, space);
+    }
+
+    public OperationResult withDetail(String detail) {
+        return withNotice(notice.withDetail(detail));
+    }
+
+    public OperationResult withGates(List<GateView> newGates) {
+        return new OperationResult(state, notice, List.copyOf(newGates), unfinished, space);
+    }
+
+    public OperationResult withSpace(@Nullable DbSizeChange newSpace) {
+        return new OperationResult(state, notice, gates, unfinished, newSpace);
+    }
+
+    /** Returns a copy that leaves work for {@link CrashRecovery}, as described by the detail. */
+    public OperationResult withPendingCleanup(String detail) {
+        return new OperationResult(state, notice.withDetail(detail), gates, true, space);
+    }
+
+    /** Returns the notice as one line. */
+    public String message() {
+        return notice.text();
+    }
+}

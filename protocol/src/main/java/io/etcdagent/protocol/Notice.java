@@ -1,0 +1,69 @@
+package io.etcdagent.protocol;
+
+import io.avaje.jsonb.Json;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
+
+/**
+ * A result or a refusal, structured so that the client decides the layout. Failed gates are sent alongside a notice as
+ * {@link GateView}s and are not repeated in its text.
+ *
+ * @param summary the outcome, in one or two complete sentences
+ * @param details the causes and consequences, in complete sentences
+ * @param next the commands to run next, most useful first
+ */
+@Json
+public record Notice(String summary, List<String> details, List<NextStep> next) {
+
+    public Notice {
+        details = List.copyOf(details);
+        next = List.copyOf(next);
+    }
+
+    public static Notice of(String summary) {
+        return new Notice(summary, List.of(), List.of());
+    }
+
+    /** Returns a copy with one more detail. Accepts an exception message, and adds the final period if it is missing. */
+    public Notice withDetail(String detail) {
+        return new Notice(summary, append(details, detail.endsWith(".") ? detail : detail + "."), next);
+    }
+
+    public Notice withDetails(List<String> additionalDetails) {
+        Notice notice = this;
+        for (String detail : additionalDetails) {
+            notice = notice.withDetail(detail);
+        }
+        return notice;
+    }
+
+    public Notice withNext(String purpose, String command) {
+        return withNext(new NextStep(purpose, command));
+    }
+
+    public Notice withNext(NextStep step) {
+        return new Notice(summary, details, append(next, step));
+    }
+
+    /** Returns a notice with the given summary, in which the summary of this notice becomes the first detail. */
+    public Notice asCauseOf(String outcome) {
+        return new Notice(outcome, List.of(), next).withDetail(summary).withDetails(details);
+    }
+
+    /** Returns the whole notice as one line, for logs and for clients that do not lay it out. */
+    public String text() {
+        String sentences = Stream.concat(Stream.of(summary), details.stream()).collect(Collectors.joining(" "));
+        // No period follows a command, so that it can be copied.
+        return next.isEmpty()
+                ? sentences
+                : sentences + " " + next.stream().map(NextStep::text).collect(Collectors.joining("; "));
+    }
+
+    private static <T> List<T> append(List<T> list, T element) {
+        List<T> result = new ArrayList<>(list);
+        result.add(element);
+        return result;
+    }
+}
