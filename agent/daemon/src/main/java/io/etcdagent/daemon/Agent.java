@@ -190,9 +190,9 @@ final class Agent implements AutoCloseable {
                 this::cluster,
                 members -> {
                     probe.moveTo(members);
-                    health.freshOrBlind();
+                    health.refreshOrUnknown();
                 },
-                health::freshOrBlind,
+                health::refreshOrUnknown,
                 time);
         newConnections = new NewConnectionProbe(
                 etcd.connections(),
@@ -237,7 +237,7 @@ final class Agent implements AutoCloseable {
         Diagnostics diagnostics = new Diagnostics(
                 identity,
                 unit,
-                health::freshOrBlind,
+                health::refreshOrUnknown,
                 () -> platform.discover(config.unit()).member().or(config::member),
                 journal::lastOperation,
                 new DiskReader(LockTable.ofKernel(), nanoClock),
@@ -247,7 +247,7 @@ final class Agent implements AutoCloseable {
                 preflight,
                 platform.between(config, state),
                 BootId::read,
-                health::freshOrBlind,
+                health::refreshOrUnknown,
                 lock,
                 record,
                 journal,
@@ -357,7 +357,7 @@ final class Agent implements AutoCloseable {
     private Optional<Watchdog> watchdog() throws IOException {
         SystemdNotifier.Environment systemd = platform.supervisor();
         Map<String, Supplier<Duration>> silences = Map.of(
-                "health", () -> health.silence().minus(config.healthInterval()),
+                "health", () -> health.timeSinceProgress().minus(config.healthInterval()),
                 "operation", operations::silence,
                 "rollout", rollouts::silence,
                 "registry", registry::silence);
@@ -375,7 +375,7 @@ final class Agent implements AutoCloseable {
 
     /** The line that systemctl status shows. */
     private String status() {
-        if (!health.looked()) {
+        if (!health.hasChecked()) {
             return "has just started and not checked etcd yet";
         }
         return StatusLine.of(
@@ -410,7 +410,7 @@ final class Agent implements AutoCloseable {
                 .map(known -> new ConfiguredMember(
                                 known.settings().name().value(),
                                 known.peerUrls(),
-                                cluster().local())
+                                cluster().localId())
                         .withAnId(cluster().members()));
     }
 
@@ -501,7 +501,7 @@ final class Agent implements AutoCloseable {
         nodeMonitor.start();
         preflightMonitor.start();
         shared.start();
-        rollbacks.start(health::latestFull, shared, config.healthInterval());
+        rollbacks.startup(health::latestFull, shared, config.healthInterval());
         operations.start();
         registry.start();
         diskSpace.start();

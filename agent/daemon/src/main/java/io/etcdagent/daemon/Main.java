@@ -179,7 +179,7 @@ public final class Main {
         }
         AgentConfig config = report.config().get();
         return platform.preflight(config, List.of())
-                .check(MemberCache.savedView(config.stateDirectory(), platform.time()));
+                .check(MemberCache.loadView(config.stateDirectory(), platform.time()));
     }
 
     private int dataPaths() {

@@ -84,7 +84,7 @@ final class AgentsAcceptRollbackIT {
                     () -> agent.client().freshHealth(),
                     report -> report.cluster().verdict() == Verdict.DEGRADED
                             && report.members().stream().allMatch(member -> member.raftIndex() > 0)
-                            && report.cluster().reasons().get(0).contains(RollbackDetector.ACCEPT));
+                            && report.cluster().reasons().get(0).contains(RollbackDetector.ACCEPT_COMMAND));
         }
     }
 

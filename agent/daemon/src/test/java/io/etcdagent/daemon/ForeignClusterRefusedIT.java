@@ -35,7 +35,7 @@ final class ForeignClusterRefusedIT {
                     "a gate says what to do about the other cluster",
                     SOON,
                     () -> agent.client().gates().gates().stream()
-                            .anyMatch(gate -> String.valueOf(gate.remedy()).contains(RollbackDetector.ACCEPT)));
+                            .anyMatch(gate -> String.valueOf(gate.remedy()).contains(RollbackDetector.ACCEPT_COMMAND)));
             assertThrows(AgentProblemException.class, () -> agent.submit(OperationKind.RESTART));
             Await.until(
                     "the agent has tried to register",

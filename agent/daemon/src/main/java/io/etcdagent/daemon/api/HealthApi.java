@@ -5,7 +5,7 @@ import io.etcdagent.daemon.checks.HealthChecks;
 import io.etcdagent.daemon.checks.NodeMonitor;
 import io.etcdagent.daemon.cluster.HealthMonitor;
 import io.etcdagent.daemon.cluster.HealthMonitor.HealthCheckException;
-import io.etcdagent.daemon.cluster.HealthReporter.OtherReasons;
+import io.etcdagent.daemon.cluster.HealthReporter.AdditionalReasons;
 import io.etcdagent.daemon.cluster.OtherClusters;
 import io.etcdagent.daemon.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.daemon.coordination.SharedState;
@@ -108,7 +108,7 @@ public final class HealthApi implements AgentApi.Health {
                 .flatMap(Function.identity())
                 .toList();
         CachedDisruption cached = sharedState.disruption();
-        HealthReport report = monitor.report(new OtherReasons(
+        HealthReport report = monitor.report(new AdditionalReasons(
                 disruptionReason(cached, staleAfter),
                 Stream.concat(nodeWarnings.get().stream(), HealthChecks.imminentFailures(checks).stream())
                         .toList()));
@@ -143,7 +143,7 @@ public final class HealthApi implements AgentApi.Health {
     private void refresh() {
         if (refreshPermits.tryAcquire()) {
             try {
-                monitor.freshGlance(REFRESH_TIMEOUT);
+                monitor.refreshForDisplay(REFRESH_TIMEOUT);
             } catch (HealthCheckException e) {
                 log.debug("no fresh look is available: {}", e.getMessage());
             } catch (InterruptedException e) {

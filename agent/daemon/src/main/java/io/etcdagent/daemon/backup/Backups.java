@@ -264,14 +264,14 @@ public final class Backups implements AutoCloseable {
                 .filter(seen -> !seen.member().learner()
                         && cluster.isServing(seen.member())
                         && !cluster.rolledBack().containsKey(seen.member().id()))
-                .sorted(Comparator.comparing(MemberObservation::leads)
+                .sorted(Comparator.comparing(MemberObservation::isLeader)
                         .thenComparing(seen ->
                                 last.equals(Optional.of(seen.member().id().hex())))
                         .thenComparing(seen -> seen.member().id()))
                 .map(MemberObservation::member)
                 .map(Member::id)
                 .toList();
-        int place = cluster.local().map(order::indexOf).orElse(-1);
+        int place = cluster.localId().map(order::indexOf).orElse(-1);
         return place < 0 ? OptionalInt.empty() : OptionalInt.of(place);
     }
 
@@ -388,7 +388,7 @@ public final class Backups implements AutoCloseable {
     private Optional<String> findObstacle() {
         ClusterView seen = cluster.get();
         long bytes =
-                seen.local().flatMap(seen::status).map(MemberStatus::dbSize).orElse(0L);
+                seen.localId().flatMap(seen::status).map(MemberStatus::dbSize).orElse(0L);
         return files.obstacle(bytes);
     }
 
@@ -397,7 +397,7 @@ public final class Backups implements AutoCloseable {
         long begun = time.nanos();
         LocalNode self =
                 node.get().orElseThrow(() -> new SnapshotException("the member of this node has not answered yet"));
-        DataLoss loss = cluster.get().loss();
+        DataLoss loss = cluster.get().dataLoss();
         if (loss.members().containsKey(self.member())) {
             throw new SnapshotException(self.label() + " was rolled back, and confirmed writes may be missing from its"
                     + " data; to save it all the same: etcd-agentctl snapshot FILE");

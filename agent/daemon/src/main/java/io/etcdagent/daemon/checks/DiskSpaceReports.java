@@ -120,7 +120,7 @@ public final class DiskSpaceReports implements AutoCloseable {
 
     void update() {
         ClusterView view = cluster.get();
-        MemberStatus status = view.local().flatMap(view::status).orElse(null);
+        MemberStatus status = view.localId().flatMap(view::status).orElse(null);
         LeaseId held = lease.get().orElse(null);
         if (status == null || held == null) {
             return;

@@ -176,7 +176,7 @@ public record HealthChecks(
         if (quota.getAsLong() <= 0) {
             return ok(Check.QUOTA_USE, "This member has no quota.");
         }
-        long size = cluster.local()
+        long size = cluster.localId()
                 .flatMap(cluster::status)
                 .map(MemberStatus::dbSize)
                 .orElseThrow(() -> new Unknown("the local member does not report the size of its backend file"));
@@ -200,7 +200,7 @@ public record HealthChecks(
 
     private CheckView fragmentation() {
         // etcd 3.3 does not report the size in use, which then reads as 0.
-        Optional<Map.Entry<Member, MemberStatus>> worst = cluster.answers().entrySet().stream()
+        Optional<Map.Entry<Member, MemberStatus>> worst = cluster.statusByMember().entrySet().stream()
                 .filter(answer -> answer.getValue().dbSizeInUse() > 0)
                 .filter(answer -> answer.getValue().dbSize() >= WORTH_DEFRAGMENTING)
                 .max(comparingDouble(answer -> freePages(answer.getValue())));
@@ -260,12 +260,12 @@ public record HealthChecks(
     /** Learners are left out, because they are still catching up. */
     private CheckView raftLag() throws Unknown {
         // 0 means that the field was not sent.
-        Map.Entry<Member, MemberStatus> last = cluster.answers().entrySet().stream()
+        Map.Entry<Member, MemberStatus> last = cluster.statusByMember().entrySet().stream()
                 .filter(answer ->
                         !answer.getKey().learner() && answer.getValue().raftAppliedIndex() > 0)
                 .min(comparingLong(answer -> answer.getValue().raftAppliedIndex()))
                 .orElseThrow(() -> new Unknown("no member reports its applied index"));
-        long lag = Math.max(0, cluster.newestEntry() - last.getValue().raftAppliedIndex());
+        long lag = Math.max(0, cluster.maxCommitIndex() - last.getValue().raftAppliedIndex());
         return judged(
                 Check.RAFT_LAG,
                 (double) lag,
@@ -319,7 +319,7 @@ public record HealthChecks(
                                 file.usableUntil().filter(lastDay::isAfter).isPresent()),
                 soon.isEmpty() ? "Next of " + number + " certificates: " + next + "." : String.join("; ", soon) + ".",
                 "Renew it in place: etcd and the agent reload certificates and keys without a restart. "
-                        + TlsAdvice.ROTATE_CA);
+                        + TlsAdvice.CA_ROTATION_STEPS);
     }
 
     private CheckView openFiles() throws Unknown {

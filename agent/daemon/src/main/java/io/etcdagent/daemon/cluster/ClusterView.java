@@ -24,14 +24,14 @@ import java.util.stream.Stream;
  *     that it belongs to, this is always a list of that cluster
  * @param listAge how long ago a quorum last confirmed the list. Zero if a quorum confirmed it during this check, or if
  *     all members have reported the same leader and term ever since it did
- * @param local the local member's id; empty if that member has never answered. Never the id of a member of another
+ * @param localId the local member's id; empty if that member has never answered. Never the id of a member of another
  *     cluster
  * @param observations one for each entry of the member list
  * @param alarms the active alarms; empty if {@code alarmsFailure} is set
  * @param alarmsFailure why the alarms could not be read
- * @param atNanos when the members were asked, by {@link System#nanoTime}
- * @param foreign set if a member of another cluster answers at the local endpoint; this view has none of its answers
- * @param loss the known losses of data
+ * @param observedAtNanos when the members were asked, by {@link System#nanoTime}
+ * @param clusterMismatch set if a member of another cluster answers at the local endpoint; this view has none of its answers
+ * @param dataLoss the known losses of data
  * @param otherClusters the other clusters that serve clients where this one has, or had, its members
  * @param peerTlsFailures the other members with which this node's member, with its files as they are on disk, could
  *     not make a new peer connection
@@ -39,13 +39,13 @@ import java.util.stream.Stream;
 public record ClusterView(
         Optional<MemberList> members,
         Duration listAge,
-        Optional<MemberId> local,
+        Optional<MemberId> localId,
         List<MemberObservation> observations,
         List<Alarm> alarms,
         Optional<String> alarmsFailure,
-        long atNanos,
-        Optional<ForeignCluster> foreign,
-        DataLoss loss,
+        long observedAtNanos,
+        Optional<ClusterMismatch> clusterMismatch,
+        DataLoss dataLoss,
         List<OtherCluster> otherClusters,
         Map<Member, TlsFailure> peerTlsFailures) {
 
@@ -53,14 +53,25 @@ public record ClusterView(
     public ClusterView(
             Optional<MemberList> members,
             Duration listAge,
-            Optional<MemberId> local,
+            Optional<MemberId> localId,
             List<MemberObservation> observations,
             List<Alarm> alarms,
             Optional<String> alarmsFailure,
-            long atNanos,
-            Optional<ForeignCluster> foreign,
-            DataLoss loss) {
-        this(members, listAge, local, observations, alarms, alarmsFailure, atNanos, foreign, loss, List.of(), Map.of());
+            long observedAtNanos,
+            Optional<ClusterMismatch> clusterMismatch,
+            DataLoss dataLoss) {
+        this(
+                members,
+                listAge,
+                localId,
+                observations,
+                alarms,
+                alarmsFailure,
+                observedAtNanos,
+                clusterMismatch,
+                dataLoss,
+                List.of(),
+                Map.of());
     }
 
     /**
@@ -126,21 +137,21 @@ public record ClusterView(
         }
 
         /** Whether the member works: it has joined and answers, and a voter also serves linearizable reads. */
-        public boolean healthy() {
+        public boolean isHealthy() {
             return member.started() && status.isPresent() && readFailure.isEmpty();
         }
 
         /** Whether the member reports that it is the leader. */
-        public boolean leads() {
+        public boolean isLeader() {
             return status.filter(MemberStatus::isLeader).isPresent();
         }
 
-        MemberObservation with(MemberStatus newer) {
-            return new MemberObservation(member, endpoint, Optional.of(newer), readFailure, statusFailure);
+        MemberObservation withStatus(MemberStatus newStatus) {
+            return new MemberObservation(member, endpoint, Optional.of(newStatus), readFailure, statusFailure);
         }
 
-        MemberObservation with(Liveness probed) {
-            return new MemberObservation(member, endpoint, status, readFailure, statusFailure, probed, tlsFailure);
+        MemberObservation withStatus(Liveness newLiveness) {
+            return new MemberObservation(member, endpoint, status, readFailure, statusFailure, newLiveness, tlsFailure);
         }
     }
 
@@ -148,21 +159,23 @@ public record ClusterView(
      * A member of another cluster than the recorded one answers at the local endpoint: etcd was started with other
      * data, or the endpoint leads elsewhere. The agent reports this, and never treats that member as this node's.
      *
-     * @param recorded the cluster that this agent belongs to
+     * @param expectedCluster the cluster that this agent belongs to
      * @param member the member that answers instead
-     * @param found the cluster of that member
-     * @param recordedIn the file that names the recorded cluster
+     * @param actualCluster the cluster of that member
+     * @param cacheFile the file that names the recorded cluster
      */
-    public record ForeignCluster(ClusterId recorded, MemberId member, ClusterId found, Path recordedIn) {
+    public record ClusterMismatch(ClusterId expectedCluster, MemberId member, ClusterId actualCluster, Path cacheFile) {
 
         public String describe() {
-            return "The local endpoint is served by member " + member.hex() + " of cluster " + found.hex()
-                    + ", but this agent belongs to cluster " + recorded.hex() + ", according to " + recordedIn + ".";
+            return "The local endpoint is served by member " + member.hex() + " of cluster " + actualCluster.hex()
+                    + ", but this agent belongs to cluster " + expectedCluster.hex() + ", according to " + cacheFile
+                    + ".";
         }
 
         /** What to do, both after an accident and if the cluster was recreated on purpose. */
         public String remedy(String unit) {
-            return "If the whole cluster was restored or recreated: " + RollbackDetector.ACCEPT + ". If only this host"
+            return "If the whole cluster was restored or recreated: " + RollbackDetector.ACCEPT_COMMAND
+                    + ". If only this host"
                     + " was: " + OtherClusters.rejoinCommand(unit)
                     + ". If the agent's endpoint is wrong: etcd-agent --check-config";
         }
@@ -172,37 +185,48 @@ public record ClusterView(
     public ClusterView(
             Optional<MemberList> members,
             Duration listAge,
-            Optional<MemberId> local,
+            Optional<MemberId> localId,
             List<MemberObservation> observations,
             List<Alarm> alarms,
             Optional<String> alarmsFailure,
-            long atNanos) {
-        this(members, listAge, local, observations, alarms, alarmsFailure, atNanos, Optional.empty(), DataLoss.NONE);
+            long observedAtNanos) {
+        this(
+                members,
+                listAge,
+                localId,
+                observations,
+                alarms,
+                alarmsFailure,
+                observedAtNanos,
+                Optional.empty(),
+                DataLoss.NONE);
     }
 
     /** All statuses that were returned, even if another member answered in place of the expected one. */
     public Stream<MemberStatus> statuses() {
-        return observations.stream().flatMap(seen -> seen.status().stream());
+        return observations.stream().flatMap(observation -> observation.status().stream());
     }
 
     /** The status of each member, without those that another member returned in its place. */
-    public Map<Member, MemberStatus> answers() {
-        Map<Member, MemberStatus> answers = new LinkedHashMap<>();
-        for (MemberObservation seen : observations) {
-            seen.status()
-                    .filter(status -> status.memberId().equals(seen.member().id()))
-                    .ifPresent(status -> answers.put(seen.member(), status));
+    public Map<Member, MemberStatus> statusByMember() {
+        Map<Member, MemberStatus> statuses = new LinkedHashMap<>();
+        for (MemberObservation observation : observations) {
+            observation
+                    .status()
+                    .filter(status ->
+                            status.memberId().equals(observation.member().id()))
+                    .ifPresent(status -> statuses.put(observation.member(), status));
         }
-        return answers;
+        return statuses;
     }
 
     /** The highest commit index of all members that answered; 0 if none did. */
-    public long newestEntry() {
+    public long maxCommitIndex() {
         return statuses().mapToLong(MemberStatus::raftIndex).max().orElse(0);
     }
 
     /** The commit index of the leader; empty if no member reports that it is the leader. */
-    public Optional<Long> leaderCommit() {
+    public Optional<Long> leaderCommitIndex() {
         return statuses()
                 .filter(MemberStatus::isLeader)
                 .map(MemberStatus::raftIndex)
@@ -211,19 +235,19 @@ public record ClusterView(
 
     /** The members whose disks went back in time, each with the evidence, in words that follow its label. */
     public Map<MemberId, String> rolledBack() {
-        return loss.members();
+        return dataLoss.members();
     }
 
-    ClusterView with(List<MemberObservation> newer, long at, DataLoss lossNow) {
+    ClusterView withStatus(List<MemberObservation> newObservations, long at, DataLoss lossNow) {
         return new ClusterView(
                 members,
                 listAge,
-                local,
-                newer,
+                localId,
+                newObservations,
                 alarms,
                 alarmsFailure,
                 at,
-                foreign,
+                clusterMismatch,
                 lossNow,
                 otherClusters,
                 peerTlsFailures);
@@ -233,29 +257,30 @@ public record ClusterView(
         return new ClusterView(
                 members,
                 listAge,
-                local,
+                localId,
                 observations,
                 alarms,
                 alarmsFailure,
-                atNanos,
-                foreign,
-                loss,
+                observedAtNanos,
+                clusterMismatch,
+                dataLoss,
                 others,
                 peerTlsFailures);
     }
 
     /** The same view after new connections were tried. */
-    public ClusterView withNewConnections(List<MemberObservation> newer, Map<Member, TlsFailure> peerFailures) {
+    public ClusterView withNewConnections(
+            List<MemberObservation> newObservations, Map<Member, TlsFailure> peerFailures) {
         return new ClusterView(
                 members,
                 listAge,
-                local,
-                newer,
+                localId,
+                newObservations,
                 alarms,
                 alarmsFailure,
-                atNanos,
-                foreign,
-                loss,
+                observedAtNanos,
+                clusterMismatch,
+                dataLoss,
                 otherClusters,
                 peerFailures);
     }
@@ -269,9 +294,10 @@ public record ClusterView(
 
     /** The cluster that answers at the local endpoint in place of the recorded one, if it is the only live cluster. */
     public Optional<OtherCluster> replacement() {
-        return foreign.filter(any -> !isSplit())
-                .flatMap(local -> otherClusters.stream()
-                        .filter(other -> other.members().clusterId().equals(local.found()))
+        return clusterMismatch
+                .filter(any -> !isSplit())
+                .flatMap(mismatch -> otherClusters.stream()
+                        .filter(other -> other.members().clusterId().equals(mismatch.actualCluster()))
                         .findFirst());
     }
 
@@ -295,11 +321,11 @@ public record ClusterView(
     }
 
     /** Whether nothing is wrong with this cluster. */
-    boolean allIsWell() {
+    boolean isFullyHealthy() {
         return members.isPresent()
-                && !listStale()
-                && local.isPresent()
-                && foreign.isEmpty()
+                && !isListStale()
+                && localId.isPresent()
+                && clusterMismatch.isEmpty()
                 && alarms.isEmpty()
                 && alarmsFailure.isEmpty()
                 && members.get().members().stream().allMatch(this::isHealthy);
@@ -315,10 +341,10 @@ public record ClusterView(
     public List<URI> endpointsOthersFirst(URI localEndpoint) {
         return Stream.concat(
                         observations.stream()
-                                .filter(seen ->
-                                        !local.equals(Optional.of(seen.member().id())))
-                                .filter(seen -> !seen.member().learner())
-                                .sorted(Comparator.comparing(seen -> !seen.healthy()))
+                                .filter(observation -> !localId.equals(
+                                        Optional.of(observation.member().id())))
+                                .filter(observation -> !observation.member().learner())
+                                .sorted(Comparator.comparing(observation -> !observation.isHealthy()))
                                 .map(MemberObservation::endpoint)
                                 .flatMap(Optional::stream),
                         Stream.of(localEndpoint))
@@ -329,7 +355,7 @@ public record ClusterView(
     /**
      * Whether no quorum confirms the member list now: it is a remembered list, or comes from a member without a quorum.
      */
-    public boolean listStale() {
+    public boolean isListStale() {
         return !listAge.isZero();
     }
 
@@ -342,7 +368,7 @@ public record ClusterView(
 
     /** The local member's entry in the member list; empty if either is unknown, or if there is no such entry. */
     public Optional<Member> localMember() {
-        return local.flatMap(this::find);
+        return localId.flatMap(this::find);
     }
 
     /** A member's entry in the member list. */
@@ -350,7 +376,7 @@ public record ClusterView(
         return members.flatMap(list -> list.find(id));
     }
 
-    public Optional<MemberObservation> of(MemberId id) {
+    public Optional<MemberObservation> observation(MemberId id) {
         return observations.stream()
                 .filter(observation -> observation.member().id().equals(id))
                 .findFirst();
@@ -358,12 +384,12 @@ public record ClusterView(
 
     /** Whether a process runs at the member's addresses; unknown for a member that was not probed. */
     public Liveness liveness(Member member) {
-        return of(member.id()).map(MemberObservation::liveness).orElse(Liveness.UNKNOWN);
+        return observation(member.id()).map(MemberObservation::liveness).orElse(Liveness.UNKNOWN);
     }
 
     /** The status that was returned at that member's endpoint, if any. */
     public Optional<MemberStatus> status(MemberId id) {
-        return of(id).flatMap(MemberObservation::status);
+        return observation(id).flatMap(MemberObservation::status);
     }
 
     /** The member's name and id; only the id if the member is not on the list. */
@@ -378,7 +404,7 @@ public record ClusterView(
 
     /**
      * Returns whether the member itself responds and, if it is a voter, serves linearizable reads. This is stricter than {@link
-     * MemberObservation#healthy}: the response must come from the expected member in the expected cluster. If several members
+     * MemberObservation#isHealthy}: the response must come from the expected member in the expected cluster. If several members
      * advertise {@code localhost}, for example, a single member responds for all of them.
      */
     public boolean isServing(Member member) {
@@ -394,7 +420,7 @@ public record ClusterView(
         if (!problems.isEmpty()) {
             return Optional.of(String.join(". ", problems));
         }
-        return loss.cluster().isPresent()
+        return dataLoss.cluster().isPresent()
                 ? Optional.of(member.label() + " is in a cluster that has lost acknowledged writes")
                 : Optional.empty();
     }
@@ -414,7 +440,7 @@ public record ClusterView(
         if (!member.started()) {
             return Optional.of(label + " was added but has not joined yet");
         }
-        MemberObservation observation = of(member.id()).orElse(null);
+        MemberObservation observation = observation(member.id()).orElse(null);
         if (observation == null) {
             return Optional.of(label + " was not probed");
         }
@@ -431,7 +457,7 @@ public record ClusterView(
             return Optional.of(
                     label + " belongs to another cluster (" + status.clusterId().hex() + ")");
         }
-        if (!observation.healthy()) {
+        if (!observation.isHealthy()) {
             return Optional.of(label + " fails linearizable reads: "
                     + observation.readFailure().orElse("not joined yet"));
         }

@@ -1,6 +1,6 @@
 package io.etcdagent.daemon.cluster;
 
-import io.etcdagent.daemon.cluster.HealthReporter.OtherReasons;
+import io.etcdagent.daemon.cluster.HealthReporter.AdditionalReasons;
 import io.etcdagent.daemon.time.Deadline;
 import io.etcdagent.daemon.time.Loop;
 import io.etcdagent.daemon.time.Time;
@@ -36,10 +36,10 @@ public final class HealthMonitor implements AutoCloseable {
      * After this many intervals, a routine check asks the members for everything even if hardly anything is written. If
      * more is written, every routine check does so: these full checks detect a disk that went back in time.
      */
-    private static final int FULL_CHECK_EVERY = 6;
+    private static final int INTERVALS_PER_FULL_CHECK = 6;
 
     /** Longer than two checks take: the one under way, and the next one. */
-    private static final Duration PATIENCE = Duration.ofSeconds(35);
+    private static final Duration REFRESH_TIMEOUT = Duration.ofSeconds(35);
 
     /** There was no fresh check; the message says why. */
     public static final class HealthCheckException extends Exception {
@@ -68,9 +68,9 @@ public final class HealthMonitor implements AutoCloseable {
         /** No caller asked for the check. */
         ROUTINE,
         /** A caller shows the result. */
-        SHOW,
+        DISPLAY,
         /** A caller bases a decision on the result, as a gate does. */
-        DECIDE
+        DECISION
     }
 
     /**
@@ -78,17 +78,17 @@ public final class HealthMonitor implements AutoCloseable {
      *
      * @param process the main process of the unit at that time
      */
-    private record UnitAnswer(Optional<UnitState> state, Optional<String> failure, Optional<ProcessHandle> process) {
+    private record UnitStatus(Optional<UnitState> state, Optional<String> failure, Optional<ProcessHandle> process) {
 
         /** Whether the answer still holds because the same process runs, which saves a call of systemctl. */
-        boolean stillHolds() {
+        boolean isCurrent() {
             return state.filter(UnitState::isActive).isPresent()
                     && process.filter(ProcessHandle::isAlive).isPresent();
         }
     }
 
     /** A caller that waits for the end of a check. */
-    private record Caller(Purpose purpose, Time.Signal checkEnded) {}
+    private record Waiter(Purpose purpose, Time.Signal checkFinished) {}
 
     private final ClusterProbe probe;
     private final EtcdUnit unit;
@@ -99,18 +99,18 @@ public final class HealthMonitor implements AutoCloseable {
     private final Loop loop;
 
     // Guarded by this object. A result is as old as the start of its check, so checks are numbered when they start.
-    private long begun;
-    private long newestSuccess;
-    private long newestFailure;
+    private long lastStarted;
+    private long lastSucceeded;
+    private long lastFailed;
     private boolean closed;
-    private final List<Caller> waiting = new ArrayList<>();
+    private final List<Waiter> waiters = new ArrayList<>();
 
     private volatile List<FollowUp> followUps = List.of();
     private volatile HealthObservation latest;
     private volatile HealthObservation latestFull;
 
     // Used only by the monitor's thread.
-    private Optional<UnitAnswer> unitAnswer = Optional.empty();
+    private Optional<UnitStatus> lastUnitStatus = Optional.empty();
     private Optional<ClusterHealth> lastLogged = Optional.empty();
 
     /**
@@ -134,17 +134,17 @@ public final class HealthMonitor implements AutoCloseable {
         this.interval = interval;
         this.time = time;
         this.loop = new Loop("health", this::runCheck, time);
-        this.latest = blind("this agent has just started and has not checked yet");
+        this.latest = unknown("this agent has just started and has not checked yet");
         this.latestFull = latest;
     }
 
     /**
      * Starts the periodic checks.
      *
-     * @param steps applied to each check, in this order
+     * @param checkFollowUps applied to each check, in this order
      */
-    public void start(FollowUp... steps) {
-        followUps = List.of(steps);
+    public void start(FollowUp... checkFollowUps) {
+        followUps = List.of(checkFollowUps);
         loop.start();
     }
 
@@ -159,8 +159,8 @@ public final class HealthMonitor implements AutoCloseable {
     }
 
     /** Whether a check has succeeded yet. Before that, {@link #latest} only says that nothing is known. */
-    public synchronized boolean looked() {
-        return newestSuccess > 0;
+    public synchronized boolean hasChecked() {
+        return lastSucceeded > 0;
     }
 
     /**
@@ -169,74 +169,74 @@ public final class HealthMonitor implements AutoCloseable {
      *
      * @throws HealthCheckException if no check ends within the deadline, or if it fails
      */
-    public HealthObservation fresh(Duration deadline) throws HealthCheckException, InterruptedException {
-        return awaitNext(Purpose.DECIDE, deadline);
+    public HealthObservation refresh(Duration timeout) throws HealthCheckException, InterruptedException {
+        return awaitNext(Purpose.DECISION, timeout);
     }
 
     /**
-     * Like {@link #fresh}, but with a check that asks for less. For display, not for decisions.
+     * Like {@link #refresh}, but with a check that asks for less. For display, not for decisions.
      *
      * @throws HealthCheckException if no check ends within the deadline, or if it fails
      */
-    public HealthObservation freshGlance(Duration deadline) throws HealthCheckException, InterruptedException {
-        return awaitNext(Purpose.SHOW, deadline);
+    public HealthObservation refreshForDisplay(Duration timeout) throws HealthCheckException, InterruptedException {
+        return awaitNext(Purpose.DISPLAY, timeout);
     }
 
     /**
-     * Like {@link #fresh}, but returns an empty result if there is no fresh check. With an empty result, no gate is
+     * Like {@link #refresh}, but returns an empty result if there is no fresh check. With an empty result, no gate is
      * open.
      */
-    public HealthObservation freshOrBlind() {
+    public HealthObservation refreshOrUnknown() {
         try {
-            return fresh(PATIENCE);
+            return refresh(REFRESH_TIMEOUT);
         } catch (HealthCheckException e) {
             log.warn("{}", e.getMessage());
-            return blind(String.valueOf(e.getMessage()));
+            return unknown(String.valueOf(e.getMessage()));
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
-            return blind("this agent is shutting down");
+            return unknown("this agent is shutting down");
         }
     }
 
-    private HealthObservation blind(String why) {
-        return HealthObservation.blind(time.now(), time.nanos(), why);
+    private HealthObservation unknown(String reason) {
+        return HealthObservation.unknown(time.now(), time.nanos(), reason);
     }
 
-    private HealthObservation awaitNext(Purpose purpose, Duration atMost)
+    private HealthObservation awaitNext(Purpose purpose, Duration timeout)
             throws HealthCheckException, InterruptedException {
-        Deadline deadline = time.after(atMost);
-        Caller caller = new Caller(purpose, time.signal());
-        long needed;
+        Deadline deadline = time.after(timeout);
+        Waiter waiter = new Waiter(purpose, time.signal());
+        long sequence;
         synchronized (this) {
-            needed = begun + 1;
-            waiting.add(caller);
+            sequence = lastStarted + 1;
+            waiters.add(waiter);
         }
         try {
             loop.wake();
-            while (!hasSucceeded(needed)) {
+            while (!hasSucceeded(sequence)) {
                 if (deadline.passed()) {
                     throw new HealthCheckException(
-                            "The health check gave no result within " + atMost.toMillis() + " ms.");
+                            "The health check gave no result within " + timeout.toMillis() + " ms.");
                 }
-                caller.checkEnded().await(deadline.remaining());
+                waiter.checkFinished().await(deadline.remaining());
             }
             return latest;
         } finally {
             synchronized (this) {
-                waiting.remove(caller);
+                waiters.remove(waiter);
             }
         }
     }
 
     /** Whether the check with that number, or a later one, has succeeded. */
-    private synchronized boolean hasSucceeded(long needed) throws HealthCheckException {
-        if (newestSuccess >= needed) {
+    private synchronized boolean hasSucceeded(long sequence) throws HealthCheckException {
+        if (lastSucceeded >= sequence) {
             return true;
         }
         if (closed) {
             throw new HealthCheckException("The agent is shutting down and no longer checks its health.");
         }
-        if (newestFailure >= needed) {
+        if (lastFailed >= sequence) {
             throw new HealthCheckException(
                     "The health check failed with an internal error; see: journalctl -u etcd-agent -n 50");
         }
@@ -244,107 +244,110 @@ public final class HealthMonitor implements AutoCloseable {
     }
 
     /** The verdicts based on the last check, its present age, and the other reasons. */
-    public HealthReport report(OtherReasons others) {
-        HealthObservation check = latest;
-        return reporter.report(check, age(check), others);
+    public HealthReport report(AdditionalReasons additionalReasons) {
+        HealthObservation observation = latest;
+        return reporter.report(observation, age(observation), additionalReasons);
     }
 
     public MembersView members() {
-        HealthObservation check = latest;
-        return reporter.members(check, age(check));
+        HealthObservation observation = latest;
+        return reporter.members(observation, age(observation));
     }
 
     /** How long ago that check was. */
-    public Duration age(HealthObservation check) {
-        return Duration.ofNanos(Math.max(0, time.nanos() - check.cluster().atNanos()));
+    public Duration age(HealthObservation observation) {
+        return Duration.ofNanos(Math.max(0, time.nanos() - observation.cluster().observedAtNanos()));
     }
 
     /** How long ago a check last started. If it is more than the interval plus a check, the thread is stuck. */
-    public Duration silence() {
+    public Duration timeSinceProgress() {
         return loop.silence();
     }
 
     /** Stops checking. A check under way is abandoned, and callers that wait for one get an exception. */
     @Override
     public void close() {
-        changeAndWake(() -> closed = true);
+        updateAndNotify(() -> closed = true);
         loop.close();
     }
 
     private Duration runCheck() throws InterruptedException {
         try {
-            HealthObservation check = observe(begin());
-            changeAndWake(() -> {
-                latest = check;
-                newestSuccess = begun;
+            HealthObservation observation = observe(beginCheck());
+            updateAndNotify(() -> {
+                latest = observation;
+                lastSucceeded = lastStarted;
             });
         } catch (RuntimeException e) {
-            changeAndWake(() -> newestFailure = begun);
+            updateAndNotify(() -> lastFailed = lastStarted);
             throw e;
         }
         return interval;
     }
 
-    private synchronized Purpose begin() {
-        begun++;
-        return waiting.stream()
-                .map(Caller::purpose)
+    private synchronized Purpose beginCheck() {
+        lastStarted++;
+        return waiters.stream()
+                .map(Waiter::purpose)
                 .max(Comparator.naturalOrder())
                 .orElse(Purpose.ROUTINE);
     }
 
     /** Makes the change, and then wakes all callers that wait for a check, so that they see it. */
-    private void changeAndWake(Runnable change) {
-        List<Caller> all;
+    private void updateAndNotify(Runnable update) {
+        List<Waiter> snapshot;
         synchronized (this) {
-            change.run();
-            all = List.copyOf(waiting);
+            update.run();
+            snapshot = List.copyOf(waiters);
         }
-        all.forEach(caller -> caller.checkEnded().raise());
+        snapshot.forEach(waiter -> waiter.checkFinished().raise());
     }
 
     private HealthObservation observe(Purpose purpose) throws InterruptedException {
-        boolean decides = purpose == Purpose.DECIDE;
-        boolean full = purpose != Purpose.ROUTINE || fullCheckDue();
-        boolean asksUnit = decides || unitAnswer.filter(UnitAnswer::stillHolds).isEmpty();
-        UnitAnswer answer = asksUnit ? askUnit() : unitAnswer.orElseThrow();
-        ClusterView seen = decides ? probe.observe() : full ? probe.glance() : probe.routine();
+        boolean forDecision = purpose == Purpose.DECISION;
+        boolean full = purpose != Purpose.ROUTINE || isFullCheckDue();
+        boolean queryUnit =
+                forDecision || lastUnitStatus.filter(UnitStatus::isCurrent).isEmpty();
+        UnitStatus unitStatus = queryUnit ? readUnitStatus() : lastUnitStatus.orElseThrow();
+        ClusterView view = forDecision ? probe.observe() : full ? probe.observeForDisplay() : probe.observeRoutine();
         for (FollowUp followUp : followUps) {
-            seen = followUp.apply(seen, purpose != Purpose.ROUTINE);
+            view = followUp.apply(view, purpose != Purpose.ROUTINE);
         }
-        HealthObservation check = check(answer, seen);
+        HealthObservation observation = toObservation(unitStatus, view);
         if (full) {
-            latestFull = check;
+            latestFull = observation;
         }
-        boolean serves = seen.local().flatMap(seen::status).isPresent();
+        boolean localResponded = view.localId().flatMap(view::status).isPresent();
         // etcd does not answer. Its process may still live but be about to end, and systemd knows that.
-        return asksUnit || serves ? check : check(askUnit(), seen);
+        return queryUnit || localResponded ? observation : toObservation(readUnitStatus(), view);
     }
 
-    private boolean fullCheckDue() {
-        Duration since = age(latestFull);
-        boolean written = latest.cluster().newestEntry() - latestFull.cluster().newestEntry() >= RollbackDetector.STEP;
-        return !looked() || since.compareTo(interval.multipliedBy(written ? 1 : FULL_CHECK_EVERY)) >= 0;
+    private boolean isFullCheckDue() {
+        Duration elapsed = age(latestFull);
+        boolean busy = latest.cluster().maxCommitIndex() - latestFull.cluster().maxCommitIndex()
+                >= RollbackDetector.MIN_PUBLISH_DELTA;
+        return !hasChecked() || elapsed.compareTo(interval.multipliedBy(busy ? 1 : INTERVALS_PER_FULL_CHECK)) >= 0;
     }
 
-    private UnitAnswer askUnit() {
-        UnitAnswer answer;
+    private UnitStatus readUnitStatus() {
+        UnitStatus unitStatus;
         try {
             UnitState state = unit.state();
             Optional<ProcessHandle> process =
                     state.mainPid() > 0 ? ProcessHandle.of(state.mainPid()) : Optional.empty();
-            answer = new UnitAnswer(Optional.of(state), Optional.empty(), process);
+            unitStatus = new UnitStatus(Optional.of(state), Optional.empty(), process);
         } catch (UnitException e) {
-            answer = new UnitAnswer(Optional.empty(), Optional.of(e.getMessage()), Optional.empty());
+            unitStatus = new UnitStatus(Optional.empty(), Optional.of(e.getMessage()), Optional.empty());
         }
-        unitAnswer = Optional.of(answer);
-        return answer;
+        lastUnitStatus = Optional.of(unitStatus);
+        return unitStatus;
     }
 
-    private HealthObservation check(UnitAnswer answer, ClusterView cluster) {
-        answer.state().ifPresent(history::see);
-        logVerdict(reporter.cluster(cluster, OtherReasons.NONE));
-        return new HealthObservation(cluster, answer.state(), answer.failure(), time.now(), history.foreign());
+    private HealthObservation toObservation(UnitStatus unitStatus, ClusterView cluster) {
+        unitStatus.state().ifPresent(history::update);
+        logVerdict(reporter.cluster(cluster, AdditionalReasons.NONE));
+        return new HealthObservation(
+                cluster, unitStatus.state(), unitStatus.failure(), time.now(), history.externalChange());
     }
 
     /** Logs the cluster's verdict when it or its reasons have changed. */

@@ -12,23 +12,24 @@ import java.util.Optional;
  *
  * @param unit the unit's state; empty if it could not be read
  * @param unitFailure why the unit's state could not be read
- * @param at when the check ended, by the wall clock, for people to read
- * @param foreign the newest change of the unit that this agent did not make, for as long as it is worth showing
+ * @param observedAt when the check ended, by the wall clock, for people to read
+ * @param externalChange the newest change of the unit that this agent did not make, for as long as it is worth showing
  */
 public record HealthObservation(
         ClusterView cluster,
         Optional<UnitState> unit,
         Optional<String> unitFailure,
-        Instant at,
-        Optional<ExternalChange> foreign) {
+        Instant observedAt,
+        Optional<ExternalChange> externalChange) {
 
     /** An observation without a foreign change. */
-    public HealthObservation(ClusterView cluster, Optional<UnitState> unit, Optional<String> unitFailure, Instant at) {
-        this(cluster, unit, unitFailure, at, Optional.empty());
+    public HealthObservation(
+            ClusterView cluster, Optional<UnitState> unit, Optional<String> unitFailure, Instant observedAt) {
+        this(cluster, unit, unitFailure, observedAt, Optional.empty());
     }
 
     /** An observation that contains nothing, with the reason for that. */
-    static HealthObservation blind(Instant at, long atNanos, String why) {
+    static HealthObservation unknown(Instant observedAt, long observedAtNanos, String reason) {
         return new HealthObservation(
                 new ClusterView(
                         Optional.empty(),
@@ -36,10 +37,10 @@ public record HealthObservation(
                         Optional.empty(),
                         List.of(),
                         List.of(),
-                        Optional.of(why),
-                        atNanos),
+                        Optional.of(reason),
+                        observedAtNanos),
                 Optional.empty(),
-                Optional.of(why),
-                at);
+                Optional.of(reason),
+                observedAt);
     }
 }

@@ -1,6 +1,6 @@
 package io.etcdagent.daemon.cluster;
 
-import io.etcdagent.daemon.cluster.ClusterView.ForeignCluster;
+import io.etcdagent.daemon.cluster.ClusterView.ClusterMismatch;
 import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.etcd.Alarm;
 import io.etcdagent.daemon.etcd.Member;
@@ -32,7 +32,7 @@ import java.util.stream.Stream;
 /**
  * Decides the verdicts on the cluster, its members and this node, with the reasons for each verdict that is not
  * healthy, the worst first. It makes no requests. No other class decides or changes a verdict: what other classes know in addition comes
- * in as {@link OtherReasons}.
+ * in as {@link AdditionalReasons}.
  */
 public final class HealthReporter {
 
@@ -46,9 +46,9 @@ public final class HealthReporter {
      * @param cluster says that a member is, or may be, down on purpose
      * @param node what is wrong on this node, for example in its settings and files, with what to do
      */
-    public record OtherReasons(Optional<String> cluster, List<String> node) {
+    public record AdditionalReasons(Optional<String> cluster, List<String> node) {
 
-        static final OtherReasons NONE = new OtherReasons(Optional.empty(), List.of());
+        static final AdditionalReasons NONE = new AdditionalReasons(Optional.empty(), List.of());
     }
 
     /**
@@ -66,9 +66,13 @@ public final class HealthReporter {
      *
      * @param age how long ago the check was, by the monotonic clock
      */
-    HealthReport report(HealthObservation check, Duration age, OtherReasons others) {
+    HealthReport report(HealthObservation observation, Duration age, AdditionalReasons additional) {
         return new HealthReport(
-                cluster(check.cluster(), others), members(check.cluster()), node(check, age, others), null, null);
+                cluster(observation.cluster(), additional),
+                members(observation.cluster()),
+                node(observation, age, additional),
+                null,
+                null);
     }
 
     /**
@@ -76,13 +80,13 @@ public final class HealthReporter {
      *
      * @param age how long ago the check was, by the monotonic clock
      */
-    public MembersView members(HealthObservation check, Duration age) {
-        ClusterView seen = check.cluster();
+    public MembersView members(HealthObservation observation, Duration age) {
+        ClusterView view = observation.cluster();
         return new MembersView(
-                seen.members().map(list -> list.clusterId().hex()).orElse(null),
-                members(seen),
-                seen.members().isEmpty() || seen.listStale() || isStale(age),
-                seen.listAge().plus(age).toMillis());
+                view.members().map(list -> list.clusterId().hex()).orElse(null),
+                members(view),
+                view.members().isEmpty() || view.isListStale() || isStale(age),
+                view.listAge().plus(age).toMillis());
     }
 
     private boolean isStale(Duration age) {
@@ -93,52 +97,54 @@ public final class HealthReporter {
      * The cluster is available if a linearizable read through any voter succeeded. That takes a quorum, even if this
      * node can reach only one voter. Anything else that is wrong makes the cluster degraded.
      */
-    ClusterHealth cluster(ClusterView seen, OtherReasons others) {
-        MemberList list = seen.members().orElse(null);
+    ClusterHealth cluster(ClusterView view, AdditionalReasons additional) {
+        MemberList list = view.members().orElse(null);
         if (list == null) {
-            String missing = "No member list: the local member returned none ("
-                    + seen.alarmsFailure().orElse("no reason was given")
+            String noMemberList = "No member list: the local member returned none ("
+                    + view.alarmsFailure().orElse("no reason was given")
                     + "), and none is cached. See: "
                     + node.manualCommands().status() + "; etcd-agent --check-config";
             return new ClusterHealth(
                     null,
                     Verdict.UNAVAILABLE,
-                    Stream.concat(Stream.of(missing), others.cluster().stream()).toList());
+                    Stream.concat(Stream.of(noMemberList), additional.cluster().stream())
+                            .toList());
         }
-        List<String> reasons = new ArrayList<>(clusterWideFindings(seen));
-        boolean available = !seen.servingVoters().isEmpty();
-        if (!available && !seen.listStale() && seen.answers().isEmpty()) {
+        List<String> reasons = new ArrayList<>(clusterWideFindings(view));
+        boolean available = !view.servingVoters().isEmpty();
+        if (!available && !view.isListStale() && view.statusByMember().isEmpty()) {
             reasons.add("The cluster has a quorum, but no voter accepts new connections.");
-        } else if (!available && !seen.isQuorumHiddenByTls()) {
+        } else if (!available && !view.isQuorumHiddenByTls()) {
             reasons.add("None of the " + list.voters().size()
                     + " voters serves linearizable reads: there is no quorum of "
                     + list.quorum() + ", or this node cannot reach it.");
         }
         list.members().stream()
-                .sorted(Comparator.comparing(member -> !seen.rolledBack().containsKey(member.id())))
-                .forEach(member -> reasons.addAll(memberProblems(seen, member)));
-        Map<Member, MemberStatus> answers = seen.answers();
-        leaders(seen, answers, reasons);
-        alarms(seen, answers, reasons);
+                .sorted(Comparator.comparing(member -> !view.rolledBack().containsKey(member.id())))
+                .forEach(member -> reasons.addAll(memberProblems(view, member)));
+        Map<Member, MemberStatus> statuses = view.statusByMember();
+        addLeaderReasons(view, statuses, reasons);
+        addAlarmReasons(view, statuses, reasons);
         list.members().stream()
                 .filter(Member::learner)
                 .forEach(member -> reasons.add(member.label()
                         + " is a learner: it is still joining, and has no vote. If it stays one: etcdctl member promote "
                         + member.id().hex() + "; if it is not needed: etcdctl member remove "
                         + member.id().hex()));
-        Map<String, String> versions = whoSays(answers, MemberStatus::version);
+        Map<String, String> versions = groupMembersBy(statuses, MemberStatus::version);
         if (versions.size() > 1) {
             reasons.add("The members run different versions of etcd: " + joined(versions, " at ", version -> version)
                     + " To finish an upgrade, install the newer version everywhere, then: etcd-agentctl rolling-restart"
                     + " --if-version-older-than VERSION");
         }
-        if (seen.listStale()) {
+        if (view.isListStale()) {
             reasons.add("The member list is not confirmed by a quorum; it is "
-                    + seen.listAge().toSeconds() + " s old.");
+                    + view.listAge().toSeconds() + " s old.");
         }
-        others.cluster().ifPresent(reasons::add);
-        Verdict works = reasons.isEmpty() ? Verdict.HEALTHY : Verdict.DEGRADED;
-        return new ClusterHealth(list.clusterId().hex(), available ? works : Verdict.UNAVAILABLE, List.copyOf(reasons));
+        additional.cluster().ifPresent(reasons::add);
+        Verdict verdictIfAvailable = reasons.isEmpty() ? Verdict.HEALTHY : Verdict.DEGRADED;
+        return new ClusterHealth(
+                list.clusterId().hex(), available ? verdictIfAvailable : Verdict.UNAVAILABLE, List.copyOf(reasons));
     }
 
     /**
@@ -149,7 +155,7 @@ public final class HealthReporter {
         List<String> reasons = new ArrayList<>();
         OtherClusters.conflict(cluster, node.unitName())
                 .ifPresent(conflict -> reasons.addAll(List.of(conflict.cause(), "Next: " + conflict.remedy())));
-        cluster.loss().cluster().ifPresent(reasons::add);
+        cluster.dataLoss().cluster().ifPresent(reasons::add);
         TlsAdvice.forClients(cluster)
                 .or(() -> TlsAdvice.forPeers(cluster))
                 .ifPresent(
@@ -157,25 +163,25 @@ public final class HealthReporter {
         return reasons;
     }
 
-    private static void leaders(ClusterView seen, Map<Member, MemberStatus> answers, List<String> reasons) {
-        Map<MemberId, String> namedBy = whoSays(answers, MemberStatus::leader);
-        String without = namedBy.remove(MemberId.NONE);
-        if (without != null) {
-            reasons.add("No leader is known to " + without + ".");
+    private static void addLeaderReasons(ClusterView view, Map<Member, MemberStatus> statuses, List<String> reasons) {
+        Map<MemberId, String> membersByLeader = groupMembersBy(statuses, MemberStatus::leader);
+        String leaderless = membersByLeader.remove(MemberId.NONE);
+        if (leaderless != null) {
+            reasons.add("No leader is known to " + leaderless + ".");
         }
-        if (namedBy.size() > 1) {
-            reasons.add("The members name different leaders: " + joined(namedBy, " is named by ", seen::label));
+        if (membersByLeader.size() > 1) {
+            reasons.add("The members name different leaders: " + joined(membersByLeader, " is named by ", view::label));
         }
     }
 
-    private static void alarms(ClusterView seen, Map<Member, MemberStatus> answers, List<String> reasons) {
-        for (Alarm alarm : seen.alarms()) {
-            reasons.add("Alarm " + alarm.kind() + " at " + seen.label(alarm.member()) + "; see: etcd-agentctl alarms.");
+    private static void addAlarmReasons(ClusterView view, Map<Member, MemberStatus> statuses, List<String> reasons) {
+        for (Alarm alarm : view.alarms()) {
+            reasons.add("Alarm " + alarm.kind() + " at " + view.label(alarm.member()) + "; see: etcd-agentctl alarms.");
         }
-        seen.alarmsFailure().ifPresent(failure -> {
+        view.alarmsFailure().ifPresent(failure -> {
             reasons.add("The alarms could not be read: " + failure + ".");
             // A member also reports the alarms that it knows among its own errors, with or without a quorum.
-            answers.forEach((member, status) -> {
+            statuses.forEach((member, status) -> {
                 if (!status.errors().isEmpty()) {
                     reasons.add(member.label() + " reports errors: " + String.join("; ", status.errors()));
                 }
@@ -183,32 +189,35 @@ public final class HealthReporter {
         });
     }
 
-    private static <K extends Comparable<K>> Map<K, String> whoSays(
-            Map<Member, MemberStatus> answers, Function<MemberStatus, K> what) {
-        Map<K, String> said = new TreeMap<>();
-        answers.forEach((member, status) -> said.merge(what.apply(status), member.label(), (a, b) -> a + ", " + b));
-        return said;
+    private static <K extends Comparable<K>> Map<K, String> groupMembersBy(
+            Map<Member, MemberStatus> statuses, Function<MemberStatus, K> classifier) {
+        Map<K, String> groups = new TreeMap<>();
+        statuses.forEach(
+                (member, status) -> groups.merge(classifier.apply(status), member.label(), (a, b) -> a + ", " + b));
+        return groups;
     }
 
-    private static <K> String joined(Map<K, String> said, String by, Function<K, String> words) {
-        return said.entrySet().stream()
+    private static <K> String joined(Map<K, String> groups, String by, Function<K, String> words) {
+        return groups.entrySet().stream()
                 .map(entry -> words.apply(entry.getKey()) + by + entry.getValue())
                 .collect(Collectors.joining("; ", "", "."));
     }
 
-    private static List<MemberHealth> members(ClusterView seen) {
-        return seen.observations().stream().map(each -> member(each, seen)).toList();
+    private static List<MemberHealth> members(ClusterView view) {
+        return view.observations().stream()
+                .map(observation -> member(observation, view))
+                .toList();
     }
 
-    private static MemberHealth member(MemberObservation observation, ClusterView seen) {
+    private static MemberHealth member(MemberObservation observation, ClusterView view) {
         Member member = observation.member();
-        Optional<String> illness = seen.unhealthyReason(member);
+        Optional<String> unhealthyReason = view.unhealthyReason(member);
         Optional<MemberStatus> status = observation.status();
         return new MemberHealth(
                 member.id().hex(),
                 member.name(),
                 observation.endpoint().map(URI::toString).orElse(null),
-                verdict(observation, seen),
+                verdict(observation, view),
                 status.map(MemberStatus::isLeader).orElse(false),
                 member.learner(),
                 status.map(MemberStatus::raftIndex).orElse(0L),
@@ -216,12 +225,12 @@ public final class HealthReporter {
                 status.map(MemberStatus::dbSize).orElse(0L),
                 status.map(MemberStatus::dbSizeInUse).orElse(0L),
                 status.map(MemberStatus::version).orElse(""),
-                illness.orElse(null));
+                unhealthyReason.orElse(null));
     }
 
-    private static MemberVerdict verdict(MemberObservation observation, ClusterView seen) {
+    private static MemberVerdict verdict(MemberObservation observation, ClusterView view) {
         Member member = observation.member();
-        if (seen.rolledBack().containsKey(member.id())) {
+        if (view.rolledBack().containsKey(member.id())) {
             return MemberVerdict.ROLLED_BACK;
         }
         if (!member.started()) {
@@ -230,46 +239,46 @@ public final class HealthReporter {
         if (observation.status().isEmpty()) {
             return MemberVerdict.UNREACHABLE;
         }
-        return seen.isHealthy(member) ? MemberVerdict.HEALTHY : MemberVerdict.UNHEALTHY;
+        return view.isHealthy(member) ? MemberVerdict.HEALTHY : MemberVerdict.UNHEALTHY;
     }
 
     /** This node: its unit, its member, and the age of what is known about them. */
-    private NodeHealth node(HealthObservation check, Duration age, OtherReasons others) {
-        ClusterView seen = check.cluster();
+    private NodeHealth node(HealthObservation observation, Duration age, AdditionalReasons additional) {
+        ClusterView view = observation.cluster();
         List<String> reasons = new ArrayList<>();
         if (isStale(age)) {
             reasons.add(
                     "The last check is " + age.toSeconds() + " s old, so this report cannot be trusted. See: journalctl"
                             + " -u etcd-agent -n 50; then: systemctl restart etcd-agent");
         }
-        reasons.addAll(clusterWideFindings(seen));
-        unitTrouble(check).ifPresent(reasons::add);
-        List<String> localProblems = localMemberProblems(seen);
+        reasons.addAll(clusterWideFindings(view));
+        unitProblem(observation).ifPresent(reasons::add);
+        List<String> localProblems = localMemberProblems(view);
         reasons.addAll(localProblems);
-        reasons.addAll(others.node());
-        if (seen.listStale()) {
-            reasons.add("The member list is " + seen.listAge().toSeconds() + " s old.");
+        reasons.addAll(additional.node());
+        if (view.isListStale()) {
+            reasons.add("The member list is " + view.listAge().toSeconds() + " s old.");
         }
-        Verdict works = reasons.isEmpty() ? Verdict.HEALTHY : Verdict.DEGRADED;
+        Verdict verdictIfAvailable = reasons.isEmpty() ? Verdict.HEALTHY : Verdict.DEGRADED;
         return new NodeHealth(
-                seen.local().map(MemberId::hex).orElse(null),
-                seen.localMember().map(Member::name).orElse(""),
+                view.localId().map(MemberId::hex).orElse(null),
+                view.localMember().map(Member::name).orElse(""),
                 node.host(),
-                localProblems.isEmpty() ? works : Verdict.UNAVAILABLE,
+                localProblems.isEmpty() ? verdictIfAvailable : Verdict.UNAVAILABLE,
                 List.copyOf(reasons),
-                unit(check.unit()),
-                check.at().toString(),
+                unit(observation.unit()),
+                observation.observedAt().toString(),
                 age.toMillis(),
                 isStale(age),
                 node.agentVersion(),
-                check.foreign().orElse(null));
+                observation.externalChange().orElse(null));
     }
 
-    private Optional<String> unitTrouble(HealthObservation check) {
-        UnitState unit = check.unit().orElse(null);
+    private Optional<String> unitProblem(HealthObservation observation) {
+        UnitState unit = observation.unit().orElse(null);
         if (unit == null) {
             return Optional.of("The state of " + node.unitName() + " could not be read: "
-                    + check.unitFailure().orElse("no reason was given"));
+                    + observation.unitFailure().orElse("no reason was given"));
         }
         if (unit.isActive()) {
             return Optional.empty();
@@ -280,17 +289,17 @@ public final class HealthReporter {
                 + "; see: " + node.manualCommands().log());
     }
 
-    private List<String> localMemberProblems(ClusterView seen) {
-        if (seen.foreign().isPresent()) {
-            ForeignCluster foreign = seen.foreign().get();
-            return List.of(
-                    foreign.describe() + (seen.otherClusters().isEmpty() ? " " + foreign.remedy(node.unitName()) : ""));
+    private List<String> localMemberProblems(ClusterView view) {
+        if (view.clusterMismatch().isPresent()) {
+            ClusterMismatch mismatch = view.clusterMismatch().get();
+            return List.of(mismatch.describe()
+                    + (view.otherClusters().isEmpty() ? " " + mismatch.remedy(node.unitName()) : ""));
         }
-        MemberId local = seen.local().orElse(null);
+        MemberId local = view.localId().orElse(null);
         if (local == null) {
             return List.of("The local etcd has not responded yet, so its member ID is unknown.");
         }
-        MemberList list = seen.members().orElse(null);
+        MemberList list = view.members().orElse(null);
         if (list == null) {
             return List.of("The local member " + local.hex() + " returned no member list, and none is cached.");
         }
@@ -299,13 +308,13 @@ public final class HealthReporter {
             return List.of("The local member " + local.hex() + " is not on the member list of cluster "
                     + list.clusterId().hex() + ": it was removed, or belongs to another cluster.");
         }
-        return memberProblems(seen, member);
+        return memberProblems(view, member);
     }
 
-    private static List<String> memberProblems(ClusterView seen, Member member) {
+    private static List<String> memberProblems(ClusterView view, Member member) {
         List<String> reasons = new ArrayList<>();
-        seen.problems(member).forEach(problem -> reasons.add(problem + "."));
-        if (seen.rolledBack().containsKey(member.id())) {
+        view.problems(member).forEach(problem -> reasons.add(problem + "."));
+        if (view.rolledBack().containsKey(member.id())) {
             reasons.add("Next: " + RollbackDetector.remedy(member.name()));
         }
         return reasons;

@@ -32,31 +32,33 @@ public final class MemberCache {
     private static final String FILE_NAME = "members.json";
 
     /** How far the age on disk may lag behind. A changed list is written at once, but its age alone only this often. */
-    private static final Duration REFRESH = Duration.ofMinutes(10);
+    private static final Duration MAX_WRITE_INTERVAL = Duration.ofMinutes(10);
 
     /**
      * The file {@code members.json}.
      *
      * @param clusterId in hexadecimal, like all ids here
      * @param localId absent if the local member has never answered
-     * @param knownAt when a quorum last confirmed the list, ISO 8601
+     * @param confirmedAt when a quorum last confirmed the list, ISO 8601
      */
     @Json
-    public record Stored(String clusterId, @Nullable String localId, String knownAt, List<Entry> members) {
+    public record PersistedMembers(
+            String clusterId, @Nullable String localId, String confirmedAt, List<PersistedMember> members) {
 
         private MemberList list() {
             return new MemberList(
                     ClusterId.parse(clusterId),
-                    members.stream().map(Entry::member).toList());
+                    members.stream().map(PersistedMember::member).toList());
         }
     }
 
     /** One entry of the member list. */
     @Json
-    public record Entry(String id, String name, List<String> peerUrls, List<String> clientUrls, boolean learner) {
+    public record PersistedMember(
+            String id, String name, List<String> peerUrls, List<String> clientUrls, boolean learner) {
 
-        private static Entry of(Member member) {
-            return new Entry(
+        private static PersistedMember of(Member member) {
+            return new PersistedMember(
                     member.id().hex(),
                     member.name(),
                     member.peerUrls().stream().map(URI::toString).toList(),
@@ -74,44 +76,44 @@ public final class MemberCache {
         }
     }
 
-    private record Content(MemberList list, Optional<MemberId> local, Instant knownAt) {}
+    private record Snapshot(MemberList list, Optional<MemberId> localId, Instant confirmedAt) {}
 
-    private final StateFile<Stored> file;
+    private final StateFile<PersistedMembers> file;
     private final Time time;
 
     private Optional<MemberList> list;
-    private Optional<MemberId> local;
-    private long knownAtNanos;
+    private Optional<MemberId> localId;
+    private long confirmedAtNanos;
     private long writtenAtNanos;
 
     /** Reads the file in a directory. One that this agent cannot understand is moved aside and counts as missing. */
     public MemberCache(Path stateDirectory, Time time) {
-        this.file = new StateFile<>(stateDirectory.resolve(FILE_NAME), Stored.class, "a member list");
+        this.file = new StateFile<>(stateDirectory.resolve(FILE_NAME), PersistedMembers.class, "a member list");
         this.time = time;
-        Optional<Content> content = file.read(stored -> new Content(
+        Optional<Snapshot> snapshot = file.read(stored -> new Snapshot(
                 stored.list(),
                 Optional.ofNullable(stored.localId()).map(MemberId::parse),
-                Instant.parse(stored.knownAt())));
-        this.list = content.map(Content::list);
-        this.local = content.flatMap(Content::local);
+                Instant.parse(stored.confirmedAt())));
+        this.list = snapshot.map(Snapshot::list);
+        this.localId = snapshot.flatMap(Snapshot::localId);
         this.writtenAtNanos = time.nanos();
         // Only the wall clock covers the time when the agent was not running. It may have been set back meanwhile.
-        this.knownAtNanos = writtenAtNanos
-                - content.map(before ->
-                                Duration.between(before.knownAt(), time.now()).toNanos())
+        this.confirmedAtNanos = writtenAtNanos
+                - snapshot.map(previous -> Duration.between(previous.confirmedAt(), time.now())
+                                .toNanos())
                         .map(age -> Math.max(0, age))
                         .orElse(0L);
     }
 
     /** The cluster as an agent saved it in a directory, with no member asked; empty if this user may not read that. */
-    public static ClusterView savedView(Path stateDirectory, Time time) {
+    public static ClusterView loadView(Path stateDirectory, Time time) {
         Optional<MemberCache> cache = Files.isReadable(stateDirectory.resolve(FILE_NAME))
                 ? Optional.of(new MemberCache(stateDirectory, time))
                 : Optional.empty();
         return new ClusterView(
                 cache.flatMap(MemberCache::list),
                 cache.map(MemberCache::listAge).orElse(Duration.ZERO),
-                cache.flatMap(MemberCache::local),
+                cache.flatMap(MemberCache::localId),
                 List.of(),
                 List.of(),
                 Optional.empty(),
@@ -122,19 +124,19 @@ public final class MemberCache {
         return list;
     }
 
-    public Optional<MemberId> local() {
-        return local;
+    public Optional<MemberId> localId() {
+        return localId;
     }
 
     /** The local member's name and id, or "the local member" if they are unknown. */
     String localLabel() {
-        return local.flatMap(id -> list.flatMap(known -> known.find(id)))
+        return localId.flatMap(id -> list.flatMap(memberList -> memberList.find(id)))
                 .map(Member::label)
                 .orElse("the local member");
     }
 
     /** The cluster that this agent belongs to; empty while none is recorded. */
-    Optional<ClusterId> cluster() {
+    Optional<ClusterId> clusterId() {
         return list.map(MemberList::clusterId);
     }
 
@@ -145,55 +147,61 @@ public final class MemberCache {
 
     /** How long ago the list was last remembered; at least a millisecond, because zero means confirmed now. */
     Duration listAge() {
-        Duration age = Duration.ofNanos(time.nanos() - knownAtNanos);
+        Duration age = Duration.ofNanos(time.nanos() - confirmedAtNanos);
         return age.toMillis() < 1 ? Duration.ofMillis(1) : age;
     }
 
     /** Remembers a list, unless it belongs to another cluster than the recorded one. */
-    void rememberList(MemberList newest) {
-        if (cluster().filter(recorded -> !recorded.equals(newest.clusterId())).isPresent()) {
+    void updateList(MemberList newList) {
+        if (clusterId()
+                .filter(recorded -> !recorded.equals(newList.clusterId()))
+                .isPresent()) {
             return;
         }
-        boolean changed = !list.equals(Optional.of(newest));
-        list = Optional.of(newest);
-        knownAtNanos = time.nanos();
-        if (changed || knownAtNanos - writtenAtNanos > REFRESH.toNanos()) {
+        boolean changed = !list.equals(Optional.of(newList));
+        list = Optional.of(newList);
+        confirmedAtNanos = time.nanos();
+        if (changed || confirmedAtNanos - writtenAtNanos > MAX_WRITE_INTERVAL.toNanos()) {
             write();
         }
     }
 
     /** Records that the agent now belongs to the cluster of this list. The file about the previous cluster is kept. */
-    void moveTo(MemberList newest) {
-        cluster().filter(recorded -> !recorded.equals(newest.clusterId())).ifPresent(recorded -> {
-            file.leave("cluster-" + recorded.hex());
+    void moveTo(MemberList newList) {
+        clusterId().filter(recorded -> !recorded.equals(newList.clusterId())).ifPresent(recorded -> {
+            file.moveAside("cluster-" + recorded.hex());
             list = Optional.empty();
         });
-        rememberList(newest);
+        updateList(newList);
     }
 
     /** Remembers the local member's id. It changes if the member is removed and added again. */
-    void rememberLocal(MemberId id) {
-        if (local.equals(Optional.of(id))) {
+    void updateLocalId(MemberId id) {
+        if (localId.equals(Optional.of(id))) {
             return;
         }
-        local.ifPresent(before -> log.warn(
+        localId.ifPresent(previous -> log.warn(
                 "The local member is now {}, before it was {}: it was replaced, or the endpoint belongs to another"
                         + " member of the same cluster; compare etcd-agentctl members with etcd-agent --check-config",
                 id.hex(),
-                before.hex()));
-        local = Optional.of(id);
+                previous.hex()));
+        localId = Optional.of(id);
         write();
     }
 
     private void write() {
-        list.ifPresent(known -> {
+        list.ifPresent(memberList -> {
             writtenAtNanos = time.nanos();
             file.write(
-                    new Stored(
-                            known.clusterId().hex(),
-                            local.map(MemberId::hex).orElse(null),
-                            time.now().minusNanos(writtenAtNanos - knownAtNanos).toString(),
-                            known.members().stream().map(Entry::of).toList()),
+                    new PersistedMembers(
+                            memberList.clusterId().hex(),
+                            localId.map(MemberId::hex).orElse(null),
+                            time.now()
+                                    .minusNanos(writtenAtNanos - confirmedAtNanos)
+                                    .toString(),
+                            memberList.members().stream()
+                                    .map(PersistedMember::of)
+                                    .toList()),
                     "may not know which members to ask");
         });
     }

@@ -56,7 +56,7 @@ public final class NewConnectionProbe implements HealthMonitor.FollowUp {
     private final Time time;
 
     /** When each member last passed, by the monotonic clock. */
-    private final Map<MemberId, Long> passedNanos = new HashMap<>();
+    private final Map<MemberId, Long> lastSuccessNanos = new HashMap<>();
 
     private long peerGeneration;
 
@@ -85,15 +85,15 @@ public final class NewConnectionProbe implements HealthMonitor.FollowUp {
         if (generation != peerGeneration) {
             // A restart often follows new files at once.
             peerGeneration = generation;
-            passedNanos.clear();
+            lastSuccessNanos.clear();
         }
         long now = time.nanos();
         long maxAge = (onDemand ? ON_DEMAND_MAX_AGE : ROUTINE_MAX_AGE).toNanos();
-        passedNanos.values().removeIf(passed -> now - passed >= maxAge);
+        lastSuccessNanos.values().removeIf(successNanos -> now - successNanos >= maxAge);
         List<MemberObservation> due = cluster.observations().stream()
                 .filter(observation -> observation.status().isPresent())
                 .filter(observation ->
-                        !passedNanos.containsKey(observation.member().id()))
+                        !lastSuccessNanos.containsKey(observation.member().id()))
                 .toList();
 
         Map<Member, EtcdException> clientFailures = new ConcurrentHashMap<>();
@@ -103,7 +103,7 @@ public final class NewConnectionProbe implements HealthMonitor.FollowUp {
             Member member = observation.member();
             probes.add(Executors.callable(
                     () -> connectAsClient(observation).ifPresent(e -> clientFailures.put(member, e))));
-            if (!cluster.local().equals(Optional.of(member.id()))) {
+            if (!cluster.localId().equals(Optional.of(member.id()))) {
                 probes.add(Executors.callable(
                         () -> connectAsPeer(member).ifPresent(failure -> peerFailures.put(member, failure))));
             }
@@ -114,11 +114,11 @@ public final class NewConnectionProbe implements HealthMonitor.FollowUp {
         due.stream()
                 .map(MemberObservation::member)
                 .filter(member -> !clientFailures.containsKey(member) && !peerFailures.containsKey(member))
-                .forEach(member -> passedNanos.put(member.id(), now));
+                .forEach(member -> lastSuccessNanos.put(member.id(), now));
         return cluster.withNewConnections(
                 cluster.observations().stream()
-                        .map(observation ->
-                                updated(observation, Optional.ofNullable(clientFailures.get(observation.member()))))
+                        .map(observation -> applyFailure(
+                                observation, Optional.ofNullable(clientFailures.get(observation.member()))))
                         .toList(),
                 Map.copyOf(peerFailures));
     }
@@ -150,14 +150,14 @@ public final class NewConnectionProbe implements HealthMonitor.FollowUp {
             } catch (EtcdHttp.ConnectionAbortedException e) {
                 log.debug("{} aborted the connection: {}", url.get(), e.getMessage());
             } catch (IOException e) {
-                return TlsFailure.of(e).filter(PEER_FAILURES::contains).map(failure -> refined(failure, peerTls));
+                return TlsFailure.of(e).filter(PEER_FAILURES::contains).map(failure -> refine(failure, peerTls));
             }
         }
-        return Optional.of(refined(TlsFailure.CLIENT_REJECTED, peerTls));
+        return Optional.of(refine(TlsFailure.CLIENT_REJECTED, peerTls));
     }
 
     /** A member that accepts no new connection is reported just as it would be by an agent that has just started. */
-    private MemberObservation updated(MemberObservation observation, Optional<EtcdException> failure) {
+    private MemberObservation applyFailure(MemberObservation observation, Optional<EtcdException> failure) {
         if (failure.isEmpty() && observation.tlsFailure().isEmpty()) {
             return observation;
         }
@@ -171,10 +171,10 @@ public final class NewConnectionProbe implements HealthMonitor.FollowUp {
                 Liveness.ALIVE,
                 failure.flatMap(EtcdException::tlsFailure)
                         .or(observation::tlsFailure)
-                        .map(tlsFailure -> refined(tlsFailure, clientTls)));
+                        .map(tlsFailure -> refine(tlsFailure, clientTls)));
     }
 
-    private static TlsFailure refined(TlsFailure failure, Optional<CurrentTls> tls) {
+    private static TlsFailure refine(TlsFailure failure, Optional<CurrentTls> tls) {
         return failure == TlsFailure.CLIENT_REJECTED
                         && tls.filter(CurrentTls::trustsOwnCertificate).isPresent()
                 ? TlsFailure.STALE_CA

@@ -43,7 +43,7 @@ import org.slf4j.LoggerFactory;
 public final class OtherClusters implements AutoCloseable {
 
     private static final Logger log = LoggerFactory.getLogger(OtherClusters.class);
-    private static final Duration CALL = Duration.ofSeconds(2);
+    private static final Duration CALL_TIMEOUT = Duration.ofSeconds(2);
     private static final Duration SEARCH_INTERVAL = Duration.ofSeconds(5);
 
     /** How long an address is left alone after it turned out to be another name for a member of this cluster. */
@@ -52,8 +52,8 @@ public final class OtherClusters implements AutoCloseable {
     private final EtcdConnections connections;
     private final Set<URI> peers = ConcurrentHashMap.newKeySet();
     private final Supplier<ClusterView> cluster;
-    private final Consumer<MemberList> move;
-    private final Supplier<HealthObservation> freshLook;
+    private final Consumer<MemberList> switchCluster;
+    private final Supplier<HealthObservation> observer;
     private final Loop loop;
     private final Time time;
 
@@ -70,68 +70,68 @@ public final class OtherClusters implements AutoCloseable {
      *
      * @param peers where the other members in etcd's settings may serve clients
      * @param cluster returns the last view of this node's cluster
-     * @param move moves the agent to another cluster, and returns once the agent has checked that cluster
-     * @param freshLook returns a fresh check of this node's cluster
+     * @param switchCluster moves the agent to another cluster, and returns once the agent has checked that cluster
+     * @param observer returns a fresh check of this node's cluster
      */
     public OtherClusters(
             EtcdConnections connections,
             List<URI> peers,
             Supplier<ClusterView> cluster,
-            Consumer<MemberList> move,
-            Supplier<HealthObservation> freshLook,
+            Consumer<MemberList> switchCluster,
+            Supplier<HealthObservation> observer,
             Time time) {
         this.connections = connections;
         this.peers.addAll(peers);
         this.cluster = cluster;
-        this.move = move;
-        this.freshLook = freshLook;
+        this.switchCluster = switchCluster;
+        this.observer = observer;
         this.time = time;
-        this.loop = new Loop("other-clusters", this::lookAgain, time);
+        this.loop = new Loop("other-clusters", this::poll, time);
     }
 
     public void start() {
         loop.start();
     }
 
-    private Duration lookAgain() {
-        look();
+    private Duration poll() {
+        scan();
         return SEARCH_INTERVAL;
     }
 
     /** Asks every possible member that does not serve this node's cluster. As long as all is well, there is none. */
-    public Map<URI, MemberList> look() {
-        ClusterView own = cluster.get();
-        Set<URI> asked = new LinkedHashSet<>(peers);
-        asked.addAll(formerMembers);
-        for (MemberObservation observation : own.observations()) {
+    public Map<URI, MemberList> scan() {
+        ClusterView view = cluster.get();
+        Set<URI> urls = new LinkedHashSet<>(peers);
+        urls.addAll(formerMembers);
+        for (MemberObservation observation : view.observations()) {
             observation.endpoint().ifPresent(formerMembers::add);
-            if (own.isServing(observation.member())) {
-                observation.endpoint().ifPresent(asked::remove);
+            if (view.isServing(observation.member())) {
+                observation.endpoint().ifPresent(urls::remove);
             } else {
-                observation.endpoint().ifPresent(asked::add);
+                observation.endpoint().ifPresent(urls::add);
             }
         }
-        if (own.listStale()) {
+        if (view.isListStale()) {
             // Once the cluster is rebuilt, its member list no longer contains these members.
-            own.observations().forEach(observation -> observation.endpoint().ifPresent(peers::add));
+            view.observations().forEach(observation -> observation.endpoint().ifPresent(peers::add));
             aliases.clear();
         }
         aliases.values().removeIf(Deadline::passed);
-        asked.removeAll(aliases.keySet());
+        urls.removeAll(aliases.keySet());
         Map<URI, MemberList> others = new TreeMap<>();
-        search(own, asked).forEach(other -> others.put(other.endpoint(), other.members()));
+        search(view, urls).forEach(otherCluster -> others.put(otherCluster.endpoint(), otherCluster.members()));
         suspects = Set.copyOf(others.keySet());
         return others;
     }
 
     /** Adds the other clusters that are live now to a check. Makes no call as long as nothing points to one. */
-    public ClusterView annotate(ClusterView own) {
-        Optional<ClusterId> ownId = own.members().map(MemberList::clusterId);
-        Set<URI> asked = new TreeSet<>(suspects);
-        for (MemberObservation observation : own.observations()) {
+    public ClusterView annotate(ClusterView view) {
+        Optional<ClusterId> clusterId = view.members().map(MemberList::clusterId);
+        Set<URI> urls = new TreeSet<>(suspects);
+        for (MemberObservation observation : view.observations()) {
             // Members that serve reads, and yet confirm no list, disagree about it.
-            boolean disagrees = own.listStale()
-                    && observation.healthy()
+            boolean disagrees = view.isListStale()
+                    && observation.isHealthy()
                     && !observation.member().learner();
             observation
                     .endpoint()
@@ -140,33 +140,33 @@ public final class OtherClusters implements AutoCloseable {
                                     && connections
                                             .to(url)
                                             .knownClusterId()
-                                            .filter(id -> !ownId.equals(Optional.of(id)))
+                                            .filter(id -> !clusterId.equals(Optional.of(id)))
                                             .isPresent()))
-                    .ifPresent(asked::add);
+                    .ifPresent(urls::add);
         }
-        return own.withOtherClusters(search(own, asked));
+        return view.withOtherClusters(search(view, urls));
     }
 
-    private List<OtherCluster> search(ClusterView own, Set<URI> urls) {
-        MemberList ownList = own.members().orElse(null);
-        if (ownList == null) {
+    private List<OtherCluster> search(ClusterView view, Set<URI> urls) {
+        MemberList currentList = view.members().orElse(null);
+        if (currentList == null) {
             return List.of();
         }
         List<OtherCluster> others = new ArrayList<>();
         for (URI url : urls) {
             try {
-                MemberList list = connections.to(url).members(CALL);
-                if (list.equals(ownList)) {
-                    if (!own.listStale() && !isEndpoint(own, url)) {
+                MemberList list = connections.to(url).members(CALL_TIMEOUT);
+                if (list.equals(currentList)) {
+                    if (!view.isListStale() && !isEndpoint(view, url)) {
                         aliases.put(url, time.after(ALIAS_MAX_AGE));
                     }
                     continue;
                 }
                 // A member without a quorum does not serve a cluster: it is only what is left of one.
                 list = confirmedList(url);
-                boolean isOther = list.clusterId().equals(ownList.clusterId())
-                        ? isFork(own, url, list)
-                        : peers.contains(url) || isEndpoint(own, url) || isRebuiltFrom(ownList, list);
+                boolean isOther = list.clusterId().equals(currentList.clusterId())
+                        ? isFork(view, url, list)
+                        : peers.contains(url) || isEndpoint(view, url) || isRebuiltFrom(currentList, list);
                 if (isOther) {
                     others.add(new OtherCluster(url, list));
                 }
@@ -177,34 +177,35 @@ public final class OtherClusters implements AutoCloseable {
         return List.copyOf(others);
     }
 
-    private static boolean isEndpoint(ClusterView own, URI url) {
-        return own.observations().stream()
+    private static boolean isEndpoint(ClusterView view, URI url) {
+        return view.observations().stream()
                 .anyMatch(observation -> observation.endpoint().equals(Optional.of(url)));
     }
 
     private MemberList confirmedList(URI url) throws EtcdException {
         EtcdConnection member = connections.to(url);
-        member.linearizableRead(CALL);
-        return member.members(CALL);
+        member.linearizableRead(CALL_TIMEOUT);
+        return member.members(CALL_TIMEOUT);
     }
 
     /**
      * Whether a cluster with this cluster's ID is a second one. One cluster cannot have one list before and after it
      * has another, so a change of the membership between two calls is not mistaken for a fork.
      */
-    private boolean isFork(ClusterView own, URI url, MemberList list) throws EtcdException {
-        MemberList ownList = own.members().orElseThrow();
-        if (list.equals(ownList)) {
+    private boolean isFork(ClusterView view, URI url, MemberList list) throws EtcdException {
+        MemberList currentList = view.members().orElseThrow();
+        if (list.equals(currentList)) {
             return false;
         }
-        if (own.servingVoters().isEmpty()) {
+        if (view.servingVoters().isEmpty()) {
             // At a member's endpoint, this is the cluster itself, which has regained its quorum since the check.
-            return !isEndpoint(own, url);
+            return !isEndpoint(view, url);
         }
-        for (Member voter : own.servingVoters()) {
-            URI endpoint =
-                    own.of(voter.id()).flatMap(MemberObservation::endpoint).orElseThrow();
-            if (confirmedList(endpoint).equals(ownList)) {
+        for (Member voter : view.servingVoters()) {
+            URI endpoint = view.observation(voter.id())
+                    .flatMap(MemberObservation::endpoint)
+                    .orElseThrow();
+            if (confirmedList(endpoint).equals(currentList)) {
                 return confirmedList(url).equals(list);
             }
         }
@@ -212,39 +213,39 @@ public final class OtherClusters implements AutoCloseable {
     }
 
     /** What the other clusters in a view mean, and what to do; empty if there are none. */
-    public static Optional<Conflict> conflict(ClusterView own, String unit) {
-        if (own.otherClusters().isEmpty()) {
+    public static Optional<Conflict> conflict(ClusterView view, String unit) {
+        if (view.otherClusters().isEmpty()) {
             return Optional.empty();
         }
-        MemberList ownList = own.members().orElseThrow();
-        String others = own.otherClusters().stream()
+        MemberList currentList = view.members().orElseThrow();
+        String others = view.otherClusters().stream()
                 .collect(Collectors.toMap(
                         OtherCluster::members, OtherCluster::describe, (first, next) -> first, LinkedHashMap::new))
                 .values()
                 .stream()
                 .collect(Collectors.joining(", "));
-        if (!own.isSplit()) {
+        if (!view.isSplit()) {
             return Optional.of(new Conflict(
                     "This node's cluster has no quorum, but another one is live: " + others + ".",
-                    own.foreign().isPresent()
-                            ? "If the cluster was restored or recreated on purpose: " + RollbackDetector.ACCEPT
+                    view.clusterMismatch().isPresent()
+                            ? "If the cluster was restored or recreated on purpose: " + RollbackDetector.ACCEPT_COMMAND
                                     + ". Otherwise stop etcd here, then start it on the other hosts"
                             : "If the cluster was rebuilt there, let this node join it: " + joinCommand(unit)));
         }
-        boolean hasQuorum = !own.servingVoters().isEmpty();
+        boolean hasQuorum = !view.servingVoters().isEmpty();
         String cause = "Two clusters are live and accept writes: " + (hasQuorum ? "this one, and " : "") + others + ".";
-        if (hasQuorum && own.foreign().isPresent()) {
+        if (hasQuorum && view.clusterMismatch().isPresent()) {
             return Optional.of(new Conflict(
                     cause,
                     "This host is the stray one: the other members still have their quorum. On this host: "
                             + rejoinCommand(unit)));
         }
         // A member that was restored by hand has etcd's default name. A rebuilt cluster may well be the one to keep.
-        boolean areStrays = hasQuorum
-                && own.otherClusters().stream()
-                        .allMatch(
-                                other -> isEndpoint(own, other.endpoint()) && !isRebuiltFrom(ownList, other.members()));
-        if (areStrays) {
+        boolean othersAreStray = hasQuorum
+                && view.otherClusters().stream()
+                        .allMatch(otherCluster -> isEndpoint(view, otherCluster.endpoint())
+                                && !isRebuiltFrom(currentList, otherCluster.members()));
+        if (othersAreStray) {
             return Optional.of(new Conflict(
                     cause, "Leave this member running. On the host of the other cluster: " + rejoinCommand(unit)));
         }
@@ -263,8 +264,8 @@ public final class OtherClusters implements AutoCloseable {
         }
         MemberList members = view.members().get();
         return view.otherClusters().stream()
-                .filter(other -> !other.members().clusterId().equals(members.clusterId())
-                        && isRebuiltFrom(members, other.members()))
+                .filter(otherCluster -> !otherCluster.members().clusterId().equals(members.clusterId())
+                        && isRebuiltFrom(members, otherCluster.members()))
                 .findFirst();
     }
 
@@ -282,35 +283,36 @@ public final class OtherClusters implements AutoCloseable {
     public record Conflict(String cause, String remedy) {}
 
     /** Describes the clusters, each with the URL where it is served. */
-    public static String words(Map<URI, MemberList> others) {
+    public static String describe(Map<URI, MemberList> others) {
         return others.entrySet().stream()
-                .map(other -> "cluster " + other.getValue().clusterId().hex() + " at " + other.getKey())
+                .map(otherCluster ->
+                        "cluster " + otherCluster.getValue().clusterId().hex() + " at " + otherCluster.getKey())
                 .collect(Collectors.joining(", "));
     }
 
     /** Moves the agent to the cluster that its own was rebuilt as, because an operator wants its member to join. */
-    public void follow() {
-        rebuilt().ifPresent(other -> {
+    public void followRebuiltCluster() {
+        findRebuiltCluster().ifPresent(otherCluster -> {
             log.warn(
                     "this node's cluster has no quorum, and was rebuilt as cluster {}",
-                    other.clusterId().hex());
-            belongTo(other);
+                    otherCluster.clusterId().hex());
+            moveTo(otherCluster);
         });
     }
 
     /** The cluster that this node's own was rebuilt as, if its own has no quorum and there is exactly one. */
-    public Optional<MemberList> rebuilt() {
-        ClusterView own = freshLook.get().cluster();
-        if (!own.listStale()) {
+    public Optional<MemberList> findRebuiltCluster() {
+        ClusterView view = observer.get().cluster();
+        if (!view.isListStale()) {
             return Optional.empty();
         }
-        List<MemberList> made = look().values().stream()
-                .filter(other -> own.members()
-                        .filter(before -> isRebuiltFrom(before, other))
+        List<MemberList> candidates = scan().values().stream()
+                .filter(otherCluster -> view.members()
+                        .filter(original -> isRebuiltFrom(original, otherCluster))
                         .isPresent())
                 .toList();
-        return made.stream().map(MemberList::clusterId).distinct().count() == 1
-                ? Optional.of(made.get(0))
+        return candidates.stream().map(MemberList::clusterId).distinct().count() == 1
+                ? Optional.of(candidates.get(0))
                 : Optional.empty();
     }
 
@@ -318,36 +320,42 @@ public final class OtherClusters implements AutoCloseable {
      * Whether the other cluster was rebuilt from the earlier one: a rebuild keeps the name and the URLs of its member.
      * If a host was given away, an unrelated cluster may be served there, which this node must not join.
      */
-    private static boolean isRebuiltFrom(MemberList before, MemberList other) {
-        return other.members().stream()
-                .anyMatch(member -> before.members().stream()
-                        .anyMatch(known -> known.name().equals(member.name())
-                                && known.peerUrls().equals(member.peerUrls())));
+    private static boolean isRebuiltFrom(MemberList original, MemberList otherCluster) {
+        return otherCluster.members().stream()
+                .anyMatch(member -> original.members().stream()
+                        .anyMatch(originalMember -> originalMember.name().equals(member.name())
+                                && originalMember.peerUrls().equals(member.peerUrls())));
     }
 
     /** Observes another cluster as if this agent belonged to it, without moving the agent there. */
-    public ClusterView preview(MemberList other) {
-        List<MemberObservation> observations = other.members().stream()
-                .map(member -> observe(member, other.clusterId()))
+    public ClusterView preview(MemberList otherCluster) {
+        List<MemberObservation> observations = otherCluster.members().stream()
+                .map(member -> observe(member, otherCluster.clusterId()))
                 .toList();
         List<Alarm> alarms = List.of();
         Optional<String> alarmsFailure = Optional.of("no healthy member could be asked");
         Optional<URI> endpoint = observations.stream()
                 .filter(observation ->
-                        observation.healthy() && !observation.member().learner())
+                        observation.isHealthy() && !observation.member().learner())
                 .findFirst()
                 .flatMap(MemberObservation::endpoint);
         try {
             if (endpoint.isPresent()) {
-                alarms = connections.to(endpoint.get()).alarms(CALL);
+                alarms = connections.to(endpoint.get()).alarms(CALL_TIMEOUT);
                 alarmsFailure = Optional.empty();
             }
         } catch (EtcdException e) {
             alarmsFailure = Optional.of(e.getMessage());
         }
-        ClusterView own = cluster.get();
+        ClusterView view = cluster.get();
         return new ClusterView(
-                Optional.of(other), Duration.ZERO, own.local(), observations, alarms, alarmsFailure, own.atNanos());
+                Optional.of(otherCluster),
+                Duration.ZERO,
+                view.localId(),
+                observations,
+                alarms,
+                alarmsFailure,
+                view.observedAtNanos());
     }
 
     private MemberObservation observe(Member member, ClusterId clusterId) {
@@ -355,10 +363,10 @@ public final class OtherClusters implements AutoCloseable {
         for (URI url : member.clientUrls()) {
             try {
                 EtcdConnection connection = connections.to(url);
-                MemberStatus status = connection.status(CALL);
+                MemberStatus status = connection.status(CALL_TIMEOUT);
                 if (status.memberId().equals(member.id()) && status.clusterId().equals(clusterId)) {
                     if (!status.learner()) {
-                        connection.linearizableRead(CALL);
+                        connection.linearizableRead(CALL_TIMEOUT);
                     }
                     return new MemberObservation(
                             member, Optional.of(url), Optional.of(status), Optional.empty(), Optional.empty());
@@ -376,19 +384,19 @@ public final class OtherClusters implements AutoCloseable {
     }
 
     /** Moves the agent to that cluster, whatever it has recorded. */
-    public void belongTo(MemberList members) {
-        move.accept(members);
+    public void moveTo(MemberList members) {
+        switchCluster.accept(members);
     }
 
     /** The health check that reports other clusters to operators; empty if there are none. */
     public Optional<CheckView> check(String unit) {
-        ClusterView own = cluster.get();
-        return conflict(own, unit)
+        ClusterView view = cluster.get();
+        return conflict(view, unit)
                 .map(conflict -> new CheckView(
                         "other-cluster",
-                        own.isSplit() ? CheckState.CRITICAL : CheckState.WARNING,
+                        view.isSplit() ? CheckState.CRITICAL : CheckState.WARNING,
                         conflict.cause(),
-                        (double) own.otherClusters().size(),
+                        (double) view.otherClusters().size(),
                         null,
                         "count",
                         "Clients that write to two clusters lose what they write to the one that goes.",

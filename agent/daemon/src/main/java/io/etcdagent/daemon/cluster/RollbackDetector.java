@@ -61,14 +61,14 @@ import org.slf4j.LoggerFactory;
  * that this agent has seen of any member: then no quorum has the committed data any more. Every agent reports that, and
  * none stops a member until an operator accepts the loss ({@link Acceptance}).
  *
- * <p><b>What it cannot detect</b>: the loss of only the last {@value #STEP} entries, or of what was written in the last
+ * <p><b>What it cannot detect</b>: the loss of only the last {@value #MIN_PUBLISH_DELTA} entries, or of what was written in the last
  * three intervals (in the last minute, if the agent's file was lost as well); a rollback if etcd's log of its start is
  * gone or omits messages of level info; and lost writes of the cluster if more has been written since than was lost.
  */
 public final class RollbackDetector implements AutoCloseable {
 
     /** The command with which an operator declares that the cluster was restored on purpose. */
-    public static final String ACCEPT = "etcd-agentctl accept-rollback --reason TEXT";
+    public static final String ACCEPT_COMMAND = "etcd-agentctl accept-rollback --reason TEXT";
 
     private static final Logger log = LoggerFactory.getLogger(RollbackDetector.class);
 
@@ -76,19 +76,19 @@ public final class RollbackDetector implements AutoCloseable {
      * The log must grow by this many entries before a new mark is written to etcd. Otherwise the agents' own writes
      * would cause more of them.
      */
-    static final long STEP = 64;
+    static final long MIN_PUBLISH_DELTA = 64;
 
-    private static final Duration PUBLISH_EVERY = Duration.ofMinutes(1);
+    private static final Duration PUBLISH_INTERVAL = Duration.ofMinutes(1);
 
     /** For a call to one member, and for a request that any member may answer. */
-    private static final Duration CALL = Duration.ofSeconds(2);
+    private static final Duration CALL_TIMEOUT = Duration.ofSeconds(2);
 
-    private static final Duration QUESTION = Duration.ofSeconds(5);
+    private static final Duration REQUEST_TIMEOUT = Duration.ofSeconds(5);
 
     /**
      * raft logs its state among the first lines of a run. This is more than etcd logs before the agent reads its log.
      */
-    private static final int LINES = 2000;
+    private static final int MAX_LOG_LINES = 2000;
 
     /**
      * How far a log certainly reached on disk: it held an entry of that term, and the entry at that index. Neither
@@ -97,26 +97,28 @@ public final class RollbackDetector implements AutoCloseable {
      *
      * @param term unsigned, like etcd's
      * @param index unsigned, like etcd's
-     * @param at when one of the numbers was last seen to grow, ISO 8601 in UTC to the second; empty if nothing was seen
+     * @param observedAt when one of the numbers was last seen to grow, ISO 8601 in UTC to the second; empty if nothing was seen
      */
     @Json
-    public record Mark(long term, long index, String at) {
+    public record Mark(long term, long index, String observedAt) {
 
         static final Mark NONE = new Mark(0, 0, "");
 
-        private static Mark of(MemberStatus status, Instant at) {
-            return new Mark(status.raftTerm(), status.raftIndex(), written(at));
+        private static Mark of(MemberStatus status, Instant observedAt) {
+            return new Mark(status.raftTerm(), status.raftIndex(), formatTime(observedAt));
         }
 
-        Mark and(Mark other) {
-            return lacks(other)
+        Mark merge(Mark other) {
+            return isMissingEntriesOf(other)
                     ? new Mark(
-                            max(term, other.term), max(index, other.index), at.compareTo(other.at) > 0 ? at : other.at)
+                            max(term, other.term),
+                            max(index, other.index),
+                            observedAt.compareTo(other.observedAt) > 0 ? observedAt : other.observedAt)
                     : this;
         }
 
         /** Whether a log that ends here lacks something that the other log had. */
-        public boolean lacks(Mark other) {
+        public boolean isMissingEntriesOf(Mark other) {
             return Long.compareUnsigned(term, other.term) < 0 || isBehind(other);
         }
 
@@ -125,7 +127,7 @@ public final class RollbackDetector implements AutoCloseable {
             return Long.compareUnsigned(index, other.index) < 0;
         }
 
-        private String words() {
+        private String describe() {
             return "term " + Long.toUnsignedString(term) + ", index " + Long.toUnsignedString(index);
         }
 
@@ -145,26 +147,29 @@ public final class RollbackDetector implements AutoCloseable {
      * bring back what was forgotten meanwhile: acknowledged writes, or a vote.
      *
      * @param memberId the member where the loss was found, in hexadecimal
-     * @param had what was on disk
-     * @param has what is left of it
-     * @param foundOn the host whose agent found the loss
+     * @param expected what was on disk
+     * @param actual what is left of it
+     * @param detectedOn the host whose agent found the loss
      */
     @Json
-    public record Loss(String memberId, String memberName, Mark had, Mark has, String foundOn) {
+    public record Loss(String memberId, String memberName, Mark expected, Mark actual, String detectedOn) {
 
         /** Describes the loss as a rollback of one member. */
-        private String ofMember() {
-            return memberName + " (" + memberId + ") was rolled back: its WAL ended at " + has.words()
-                    + " when etcd started (" + has.at() + "), but had reached " + had.words() + " (" + had.at() + ")";
+        private String describeMemberLoss() {
+            return memberName + " (" + memberId + ") was rolled back: its WAL ended at " + actual.describe()
+                    + " when etcd started (" + actual.observedAt() + "), but had reached " + expected.describe() + " ("
+                    + expected.observedAt() + ")";
         }
 
         /** The loss of the whole cluster, in a sentence. */
-        private String ofCluster() {
-            return "The cluster has lost acknowledged writes: it had " + had.words() + " at " + had.at()
-                    + ", but only " + has.words() + " when the agent on " + foundOn + " read through a quorum at "
-                    + has.at()
+        private String describeClusterLoss() {
+            return "The cluster has lost acknowledged writes: it had " + expected.describe() + " at "
+                    + expected.observedAt()
+                    + ", but only " + actual.describe() + " when the agent on " + detectedOn
+                    + " read through a quorum at "
+                    + actual.observedAt()
                     + ". No member is stopped meanwhile. Look for the writes in backups and on members that are down. To"
-                    + " continue without them, as after an intended restore: " + ACCEPT;
+                    + " continue without them, as after an intended restore: " + ACCEPT_COMMAND;
         }
     }
 
@@ -198,26 +203,26 @@ public final class RollbackDetector implements AutoCloseable {
      * @param clusterId in hexadecimal, like all ids here. A restored backup of etcd contains the records of the old
      *     cluster; they mean nothing in the new one
      * @param memberId the member on this node; absent while it is unknown
-     * @param run the newest run of etcd, as the unit names it, whose start was compared with {@code own}
-     * @param own how far this node's member got, in that run and before it
-     * @param cluster how far the cluster got, as this agent saw it
+     * @param invocationId the newest run of etcd, as the unit names it, whose start was compared with {@code own}
+     * @param localMark how far this node's member got, in that run and before it
+     * @param clusterMark how far the cluster got, as this agent saw it
      * @param rollbacks the members that were rolled back
      * @param lostWrites absent unless the cluster has lost writes
      * @param acceptance the latest one that this agent has applied; absent if there is none
      */
     @Json
-    public record Remembered(
+    public record PersistedState(
             String clusterId,
             @Nullable String memberId,
-            @Nullable String run,
-            Mark own,
-            Mark cluster,
+            @Nullable String invocationId,
+            Mark localMark,
+            Mark clusterMark,
             List<Loss> rollbacks,
             @Nullable Loss lostWrites,
             @Nullable Acceptance acceptance) {
 
-        private static final Remembered NOTHING =
-                new Remembered("", null, null, Mark.NONE, Mark.NONE, List.of(), null, null);
+        private static final PersistedState EMPTY =
+                new PersistedState("", null, null, Mark.NONE, Mark.NONE, List.of(), null, null);
     }
 
     /**
@@ -232,25 +237,28 @@ public final class RollbackDetector implements AutoCloseable {
      * @param lastTerm the term of the newest entry of its log
      * @param lastIndex the index of the newest entry of its log
      */
-    record RaftStart(MemberId member, long lastTerm, long lastIndex) {
+    record RaftStart(MemberId localId, long lastTerm, long lastIndex) {
 
         private static final Pattern LINE =
                 Pattern.compile("newRaft ([0-9a-f]{1,16}) \\[peers: \\[[0-9a-f,]*], term: \\d+,"
                         + " commit: \\d+, applied: \\d+, lastindex: (\\d{1,20}), lastterm: (\\d{1,20})]");
 
         /** Finds the newest such line. All lines must be from one run. */
-        static Optional<RaftStart> in(List<String> lines) {
-            return lines.stream().map(RaftStart::read).flatMap(Optional::stream).reduce((older, newer) -> newer);
+        static Optional<RaftStart> findLast(List<String> lines) {
+            return lines.stream()
+                    .map(RaftStart::parse)
+                    .flatMap(Optional::stream)
+                    .reduce((older, newer) -> newer);
         }
 
-        private static Optional<RaftStart> read(String line) {
-            Matcher found = LINE.matcher(line);
+        private static Optional<RaftStart> parse(String line) {
+            Matcher matcher = LINE.matcher(line);
             try {
-                return found.find()
+                return matcher.find()
                         ? Optional.of(new RaftStart(
-                                MemberId.parse(found.group(1)),
-                                Long.parseUnsignedLong(found.group(3)),
-                                Long.parseUnsignedLong(found.group(2))))
+                                MemberId.parse(matcher.group(1)),
+                                Long.parseUnsignedLong(matcher.group(3)),
+                                Long.parseUnsignedLong(matcher.group(2))))
                         : Optional.empty();
             } catch (NumberFormatException e) {
                 return Optional.empty();
@@ -261,17 +269,17 @@ public final class RollbackDetector implements AutoCloseable {
     /**
      * How a run of this node's etcd began.
      *
-     * @param said what raft logged; empty if that was not found
+     * @param raftStart what raft logged; empty if that was not found
      * @param searched whether the log was searched after the member had answered or the run had ended. If the line was
      *     not found then, it never will be
      */
-    private record Start(String run, Optional<RaftStart> said, boolean searched) {}
+    private record Startup(String invocationId, Optional<RaftStart> raftStart, boolean searched) {}
 
-    private final StateFile<Remembered> file;
+    private final StateFile<PersistedState> file;
     private final EtcdUnit unit;
-    private final Predicate<Member> strange;
+    private final Predicate<Member> isUnexpectedMember;
     private final EtcdConnections connections;
-    private final String keys;
+    private final String keyPrefix;
     private final String host;
     private final Time time;
     private Optional<Loop> loop = Optional.empty();
@@ -279,10 +287,10 @@ public final class RollbackDetector implements AutoCloseable {
     // Guarded by this. Invariant: "own" contains nothing from a run later than "run", and what etcd
     // logged at the start of "run" was compared with the value that "own" had then.
     private String clusterId = "";
-    private Optional<MemberId> member = Optional.empty();
-    private Optional<String> run = Optional.empty();
-    private Mark own = Mark.NONE;
-    private Mark cluster = Mark.NONE;
+    private Optional<MemberId> localId = Optional.empty();
+    private Optional<String> invocationId = Optional.empty();
+    private Mark localMark = Mark.NONE;
+    private Mark clusterMark = Mark.NONE;
     private final Map<MemberId, Loss> rollbacks = new TreeMap<>();
     private Optional<Loss> lostWrites = Optional.empty();
     private Optional<Acceptance> acceptance = Optional.empty();
@@ -292,61 +300,61 @@ public final class RollbackDetector implements AutoCloseable {
 
     private Optional<HealthObservation> previous = Optional.empty();
     private Optional<HealthObservation> latest = Optional.empty();
-    private Optional<Start> start = Optional.empty();
-    private Remembered saved;
-    private Deadline publishAgain;
+    private Optional<Startup> startup = Optional.empty();
+    private PersistedState savedState;
+    private Deadline nextPublish;
     private String lastTrouble = "";
 
     /** Readable from any thread. */
-    private volatile Remembered known;
+    private volatile PersistedState state;
 
     /** How far each member got, according to its agent. Readable from any thread. */
     private volatile Map<MemberId, Mark> marks;
 
     /**
      * Reads what was remembered in a directory. A file that cannot be understood is moved aside, with a warning. Makes
-     * no requests before {@link #start}.
+     * no requests before {@link #startup}.
      *
      * @param unit runs this node's etcd
-     * @param strange whether a member is another one than this node's settings name
-     * @param keys the prefix of the agents' records
+     * @param isUnexpectedMember whether a member is another one than this node's settings name
+     * @param keyPrefix the prefix of the agents' records
      * @param host this node's name, for messages
      */
     public RollbackDetector(
             Path stateDirectory,
             EtcdUnit unit,
-            Predicate<Member> strange,
+            Predicate<Member> isUnexpectedMember,
             EtcdConnections connections,
-            String keys,
+            String keyPrefix,
             String host,
             Time time) {
         this.file = new StateFile<>(
-                stateDirectory.resolve("high-water.json"), Remembered.class, "a record of high-water marks");
+                stateDirectory.resolve("high-water.json"), PersistedState.class, "a record of high-water marks");
         this.unit = unit;
-        this.strange = strange;
+        this.isUnexpectedMember = isUnexpectedMember;
         this.connections = connections;
-        this.keys = keys;
+        this.keyPrefix = keyPrefix;
         this.host = host;
         this.time = time;
-        this.publishAgain = time.after(Duration.ZERO);
-        this.known = file.read(this::restore).orElse(Remembered.NOTHING);
-        this.saved = known;
-        this.marks = withOwn(Map.of());
+        this.nextPublish = time.after(Duration.ZERO);
+        this.state = file.read(this::restore).orElse(PersistedState.EMPTY);
+        this.savedState = state;
+        this.marks = withLocalMark(Map.of());
     }
 
-    private Remembered restore(Remembered before) {
-        Map<MemberId, Loss> found = new TreeMap<>();
-        before.rollbacks().forEach(loss -> found.put(MemberId.parse(loss.memberId()), loss));
-        member = Optional.ofNullable(before.memberId()).map(MemberId::parse);
-        clusterId = before.clusterId();
-        run = Optional.ofNullable(before.run());
-        own = before.own();
-        cluster = before.cluster();
+    private PersistedState restore(PersistedState persisted) {
+        Map<MemberId, Loss> restored = new TreeMap<>();
+        persisted.rollbacks().forEach(loss -> restored.put(MemberId.parse(loss.memberId()), loss));
+        localId = Optional.ofNullable(persisted.memberId()).map(MemberId::parse);
+        clusterId = persisted.clusterId();
+        invocationId = Optional.ofNullable(persisted.invocationId());
+        localMark = persisted.localMark();
+        clusterMark = persisted.clusterMark();
         rollbacks.clear();
-        rollbacks.putAll(found);
-        lostWrites = Optional.ofNullable(before.lostWrites());
-        acceptance = Optional.ofNullable(before.acceptance());
-        return before;
+        rollbacks.putAll(restored);
+        lostWrites = Optional.ofNullable(persisted.lostWrites());
+        acceptance = Optional.ofNullable(persisted.acceptance());
+        return persisted;
     }
 
     /** Returns the commands that resolve the rollback of a member. */
@@ -354,20 +362,20 @@ public final class RollbackDetector implements AutoCloseable {
         return "Replace " + memberName
                 + ", which may be missing acknowledged writes and may have voted twice. On its host, run:"
                 + " etcd-agentctl diagnose, then etcd-agentctl stop, then etcd-agentctl recover. If the restore was intended: "
-                + ACCEPT;
+                + ACCEPT_COMMAND;
     }
 
     /** The key in etcd of the latest {@link Acceptance}. */
     public String acceptanceKey() {
-        return keys + "accepted";
+        return keyPrefix + "accepted";
     }
 
     /** The generation of the latest acceptance that this agent has applied; 0 if there is none. Thread-safe. */
     public long acceptedGeneration() {
-        return generation(known);
+        return generation(state);
     }
 
-    private static long generation(Remembered record) {
+    private static long generation(PersistedState record) {
         return record.acceptance() == null ? 0 : record.acceptance().generation();
     }
 
@@ -381,13 +389,13 @@ public final class RollbackDetector implements AutoCloseable {
         acceptedNanos = OptionalLong.of(time.nanos());
         rollbacks.keySet().removeIf(this::isAccepted);
         lostWrites = Optional.empty();
-        cluster = Mark.NONE;
-        if (member.filter(this::isAccepted).isPresent()) {
-            own = Mark.NONE;
+        clusterMark = Mark.NONE;
+        if (localId.filter(this::isAccepted).isPresent()) {
+            localMark = Mark.NONE;
         }
         previous = Optional.empty();
         latest = Optional.empty();
-        marks = withOwn(Map.of());
+        marks = withLocalMark(Map.of());
         save();
     }
 
@@ -409,14 +417,14 @@ public final class RollbackDetector implements AutoCloseable {
         try {
             return connections
                     .to(successor.endpoint())
-                    .get(acceptanceKey(), CALL)
+                    .get(acceptanceKey(), CALL_TIMEOUT)
                     .flatMap(RollbackDetector::parseAcceptance)
                     .filter(accepted -> accepted.clusterId()
                                     .equals(successor.members().clusterId().hex())
                             && accepted.previousClusterId()
-                                    .equals(view.foreign()
+                                    .equals(view.clusterMismatch()
                                             .orElseThrow()
-                                            .recorded()
+                                            .expectedCluster()
                                             .hex()))
                     .map(accepted -> successor.members());
         } catch (EtcdException e) {
@@ -440,30 +448,33 @@ public final class RollbackDetector implements AutoCloseable {
      * well. Makes no call unless the cluster is behind. Thread-safe.
      */
     public ClusterView recheck(ClusterView view) {
-        Remembered now = known;
+        PersistedState current = state;
         MemberList list = view.members().orElse(null);
         if (list == null
-                || now.lostWrites() != null
+                || current.lostWrites() != null
                 || view.servingVoters().isEmpty()
-                || Long.compareUnsigned(view.newestEntry(), now.cluster().index()) >= 0) {
+                || Long.compareUnsigned(
+                                view.maxCommitIndex(), current.clusterMark().index())
+                        >= 0) {
             return view;
         }
         synchronized (this) {
             if (list.clusterId().hex().equals(clusterId)) {
-                compareCluster(new HealthObservation(view, Optional.empty(), Optional.empty(), time.now()), list);
+                checkForLostWrites(new HealthObservation(view, Optional.empty(), Optional.empty(), time.now()), list);
                 save();
             }
         }
-        return view.with(view.observations(), view.atNanos(), losses());
+        return view.withStatus(view.observations(), view.observedAtNanos(), losses());
     }
 
     /** The losses that this agent or another one has found. Needs no quorum. Thread-safe. */
     public DataLoss losses() {
-        Remembered now = known;
+        PersistedState current = state;
         return new DataLoss(
-                now.rollbacks().stream()
-                        .collect(Collectors.toUnmodifiableMap(loss -> MemberId.parse(loss.memberId()), Loss::ofMember)),
-                Optional.ofNullable(now.lostWrites()).map(Loss::ofCluster));
+                current.rollbacks().stream()
+                        .collect(Collectors.toUnmodifiableMap(
+                                loss -> MemberId.parse(loss.memberId()), Loss::describeMemberLoss)),
+                Optional.ofNullable(current.lostWrites()).map(Loss::describeClusterLoss));
     }
 
     /**
@@ -475,31 +486,31 @@ public final class RollbackDetector implements AutoCloseable {
 
     /** How far that cluster got, as far as this agent knows. Needs no quorum. Thread-safe. */
     public HighWater highWater(ClusterId id) {
-        Remembered now = known;
-        if (!now.clusterId().equals(id.hex())) {
+        PersistedState current = state;
+        if (!current.clusterId().equals(id.hex())) {
             return HighWater.NONE;
         }
-        Mark mark = now.cluster().and(now.own());
+        Mark mark = current.clusterMark().merge(current.localMark());
         return new HighWater(mark.term(), mark.index());
     }
 
-    private Map<MemberId, Mark> withOwn(Map<MemberId, Mark> told) {
-        Map<MemberId, Mark> all = new HashMap<>(told);
-        member.filter(id -> !own.equals(Mark.NONE)).ifPresent(id -> all.merge(id, own, Mark::and));
-        return Map.copyOf(all);
+    private Map<MemberId, Mark> withLocalMark(Map<MemberId, Mark> publishedMarks) {
+        Map<MemberId, Mark> merged = new HashMap<>(publishedMarks);
+        localId.filter(id -> !localMark.equals(Mark.NONE)).ifPresent(id -> merged.merge(id, localMark, Mark::merge));
+        return Map.copyOf(merged);
     }
 
     /**
      * Starts the detector's thread.
      *
-     * @param checks returns the newest check that asked the unit before the members; called once per interval
+     * @param observations returns the newest check that asked the unit before the members; called once per interval
      * @param etcd the cluster's keys
      */
-    public void start(Supplier<HealthObservation> checks, EtcdFailover etcd, Duration interval) {
+    public void startup(Supplier<HealthObservation> observations, EtcdFailover etcd, Duration interval) {
         Loop looking = new Loop(
                 "rollbacks",
                 () -> {
-                    look(checks.get(), etcd);
+                    evaluate(observations.get(), etcd);
                     return interval;
                 },
                 time);
@@ -508,24 +519,26 @@ public final class RollbackDetector implements AutoCloseable {
     }
 
     /** Evaluates a check, and exchanges the findings with the other agents. */
-    synchronized void look(HealthObservation now, EtcdFailover etcd) {
-        MemberList list = now.cluster().members().orElse(null);
-        if (list == null || (acceptedNanos.isPresent() && now.cluster().atNanos() - acceptedNanos.getAsLong() < 0)) {
+    synchronized void evaluate(HealthObservation observation, EtcdFailover etcd) {
+        MemberList list = observation.cluster().members().orElse(null);
+        if (list == null
+                || (acceptedNanos.isPresent()
+                        && observation.cluster().observedAtNanos() - acceptedNanos.getAsLong() < 0)) {
             return;
         }
-        if (!latest.equals(Optional.of(now))) {
+        if (!latest.equals(Optional.of(observation))) {
             previous = latest;
-            latest = Optional.of(now);
+            latest = Optional.of(observation);
         }
         switchTo(list.clusterId().hex());
-        if (!now.cluster().listStale()) {
+        if (!observation.cluster().isListStale()) {
             // A member that is no longer on the list has been replaced, and its rollback no longer matters.
             rollbacks.keySet().removeIf(id -> list.find(id).isEmpty());
         }
-        invocation(now).ifPresent(present -> followOwnMember(present, now));
-        compareCluster(now, list);
+        invocation(observation).ifPresent(currentInvocation -> trackLocalMember(currentInvocation, observation));
+        checkForLostWrites(observation, list);
         save();
-        String trouble = exchange(now, list, etcd);
+        String trouble = exchange(observation, list, etcd);
         if (!trouble.equals(lastTrouble) && !trouble.isEmpty()) {
             log.info("{}", trouble);
         }
@@ -534,70 +547,76 @@ public final class RollbackDetector implements AutoCloseable {
     }
 
     /** Switches to this cluster. What was known about another one is moved aside, because it means nothing here. */
-    private void switchTo(String now) {
-        if (clusterId.equals(now)) {
+    private void switchTo(String newClusterId) {
+        if (clusterId.equals(newClusterId)) {
             return;
         }
         if (!clusterId.isEmpty()) {
-            file.leave("cluster-" + clusterId);
+            file.moveAside("cluster-" + clusterId);
         }
-        restore(Remembered.NOTHING);
-        clusterId = now;
+        restore(PersistedState.EMPTY);
+        clusterId = newClusterId;
     }
 
-    private static Optional<String> invocation(HealthObservation check) {
-        return check.unit().flatMap(UnitState::invocationId);
+    private static Optional<String> invocation(HealthObservation observation) {
+        return observation.unit().flatMap(UnitState::invocationId);
     }
 
     /** Compares how this run began with how far the member got before, and continues from there. */
-    private void followOwnMember(String present, HealthObservation now) {
-        start = Optional.of(startOf(present));
-        MemberId id = ownMember(now).orElse(null);
+    private void trackLocalMember(String currentInvocation, HealthObservation observation) {
+        startup = Optional.of(readStartup(currentInvocation));
+        MemberId id = identifyLocalMember(observation).orElse(null);
         if (id == null) {
             return;
         }
-        if (!member.equals(Optional.of(id))) {
+        if (!localId.equals(Optional.of(id))) {
             // The member was replaced.
-            member = Optional.of(id);
-            run = Optional.empty();
-            own = Mark.NONE;
+            localId = Optional.of(id);
+            invocationId = Optional.empty();
+            localMark = Mark.NONE;
         }
-        if (!run.equals(Optional.of(present))) {
-            compareStart(own);
-            run = Optional.of(present);
+        if (!invocationId.equals(Optional.of(currentInvocation))) {
+            checkForRollback(localMark);
+            invocationId = Optional.of(currentInvocation);
         }
-        previous.filter(before -> servedIn(present, before))
-                .flatMap(before -> onDisk(id, before))
-                .ifPresent(mark -> own = own.and(mark));
+        previous.filter(before -> isFromInvocation(currentInvocation, before))
+                .flatMap(before -> durableMark(id, before))
+                .ifPresent(mark -> localMark = localMark.merge(mark));
     }
 
     /**
      * Whether the members answered in a check during the present run. Every check asks the unit before the members, so
      * they did if the unit reported the same run then as it does now.
      */
-    private boolean servedIn(String present, HealthObservation before) {
-        return invocation(before).equals(Optional.of(present));
+    private boolean isFromInvocation(String currentInvocation, HealthObservation observation) {
+        return invocation(observation).equals(Optional.of(currentInvocation));
     }
 
-    private Start startOf(String present) {
-        Start before = start.filter(begun -> begun.run().equals(present))
-                .orElseGet(() -> new Start(present, Optional.empty(), false));
-        if (before.said().isPresent() || before.searched()) {
-            return before;
+    private Startup readStartup(String currentInvocation) {
+        Startup cached = startup.filter(
+                        currentStartup -> currentStartup.invocationId().equals(currentInvocation))
+                .orElseGet(() -> new Startup(currentInvocation, Optional.empty(), false));
+        if (cached.raftStart().isPresent() || cached.searched()) {
+            return cached;
         }
         // Once the member has answered, or the run is over, etcd has logged everything that it logs at a start.
-        boolean allSaid = previous.filter(check -> servedIn(present, check))
-                .filter(check -> check.unit().filter(UnitState::isDown).isPresent()
-                        || check.cluster()
-                                .local()
-                                .flatMap(check.cluster()::status)
-                                .isPresent())
+        boolean logComplete = previous.filter(observation -> isFromInvocation(currentInvocation, observation))
+                .filter(observation ->
+                        observation.unit().filter(UnitState::isDown).isPresent()
+                                || observation
+                                        .cluster()
+                                        .localId()
+                                        .flatMap(observation.cluster()::status)
+                                        .isPresent())
                 .isPresent();
         try {
-            return new Start(present, RaftStart.in(unit.invocationLog(present, LINES)), allSaid);
+            return new Startup(
+                    currentInvocation,
+                    RaftStart.findLast(unit.invocationLog(currentInvocation, MAX_LOG_LINES)),
+                    logComplete);
         } catch (UnitException e) {
             log.debug("what {} logged at its start is not known: {}", unit.name(), e.getMessage());
-            return before;
+            return cached;
         }
     }
 
@@ -606,82 +625,89 @@ public final class RollbackDetector implements AutoCloseable {
      * it is the member that answers as the local one, unless this node's settings name another: then the endpoint is
      * wrong and leads to another host.
      */
-    private Optional<MemberId> ownMember(HealthObservation now) {
-        Start begun = start.orElseThrow();
-        return begun.said().isPresent() || !begun.searched()
-                ? begun.said().map(RaftStart::member)
-                : now.cluster().localMember().filter(strange.negate()).map(Member::id);
+    private Optional<MemberId> identifyLocalMember(HealthObservation observation) {
+        Startup currentStartup = startup.orElseThrow();
+        return currentStartup.raftStart().isPresent() || !currentStartup.searched()
+                ? currentStartup.raftStart().map(RaftStart::localId)
+                : observation
+                        .cluster()
+                        .localMember()
+                        .filter(isUnexpectedMember.negate())
+                        .map(Member::id);
     }
 
     /**
      * Records a rollback if the log was shorter at the start of this run than before.
      *
-     * @param before how far the member got in earlier runs
+     * @param previousMark how far the member got in earlier runs
      */
-    private void compareStart(Mark before) {
-        start.flatMap(Start::said).ifPresent(said -> {
-            Mark left = new Mark(said.lastTerm(), said.lastIndex(), written(time.now()));
-            if (left.lacks(before) && !rollbacks.containsKey(said.member())) {
-                Loss loss = new Loss(said.member().hex(), name(said.member()), before, left, host);
-                log.error("{}. Next: {}", loss.ofMember(), remedy(loss.memberName()));
-                rollbacks.put(said.member(), loss);
+    private void checkForRollback(Mark previousMark) {
+        startup.flatMap(Startup::raftStart).ifPresent(raftStart -> {
+            Mark atStartup = new Mark(raftStart.lastTerm(), raftStart.lastIndex(), formatTime(time.now()));
+            if (atStartup.isMissingEntriesOf(previousMark) && !rollbacks.containsKey(raftStart.localId())) {
+                Loss loss =
+                        new Loss(raftStart.localId().hex(), name(raftStart.localId()), previousMark, atStartup, host);
+                log.error("{}. Next: {}", loss.describeMemberLoss(), remedy(loss.memberName()));
+                rollbacks.put(raftStart.localId(), loss);
             }
         });
     }
 
     private String name(MemberId id) {
-        return latest.flatMap(check -> check.cluster().find(id))
+        return latest.flatMap(observation -> observation.cluster().find(id))
                 .map(Member::name)
                 .orElse("");
     }
 
     /** What was certainly on that member's disk; empty if the check does not show it. */
-    private static Optional<Mark> onDisk(MemberId id, HealthObservation check) {
-        return check.cluster()
-                .of(id)
-                .filter(seen -> check.cluster().isServing(seen.member()))
+    private static Optional<Mark> durableMark(MemberId id, HealthObservation observation) {
+        return observation
+                .cluster()
+                .observation(id)
+                .filter(memberObservation -> observation.cluster().isServing(memberObservation.member()))
                 .flatMap(MemberObservation::status)
                 .filter(status -> !status.learner())
-                .map(status -> Mark.of(status, check.at()));
+                .map(status -> Mark.of(status, observation.observedAt()));
     }
 
     /**
      * Looks for lost writes. A status that is behind proves nothing by itself: the member may have reported it without
      * a quorum, or may lag behind the quorum. So the members are asked again after a linearizable read.
      */
-    private void compareCluster(HealthObservation now, MemberList list) {
-        Mark most = list.members().stream()
-                .map(each -> onDisk(each.id(), now))
+    private void checkForLostWrites(HealthObservation observation, MemberList list) {
+        Mark highest = list.members().stream()
+                .map(member -> durableMark(member.id(), observation))
                 .flatMap(Optional::stream)
-                .reduce(Mark.NONE, Mark::and);
-        if (!most.equals(Mark.NONE) && most.isBehind(cluster) && lostWrites.isEmpty()) {
+                .reduce(Mark.NONE, Mark::merge);
+        if (!highest.equals(Mark.NONE) && highest.isBehind(clusterMark) && lostWrites.isEmpty()) {
             list.members().stream()
-                    .filter(each -> onDisk(each.id(), now).isPresent())
-                    .map(each -> afterRead(each, now.cluster()))
+                    .filter(member -> durableMark(member.id(), observation).isPresent())
+                    .map(member -> readPosition(member, observation.cluster()))
                     .flatMap(Optional::stream)
                     .findFirst()
-                    .filter(loss -> loss.has().isBehind(cluster))
+                    .filter(loss -> loss.actual().isBehind(clusterMark))
                     .ifPresent(loss -> {
-                        log.error("{}", loss.ofCluster());
+                        log.error("{}", loss.describeClusterLoss());
                         lostWrites = Optional.of(loss);
                     });
         }
-        cluster = cluster.and(most);
+        clusterMark = clusterMark.merge(highest);
     }
 
     /** Where a member is after a linearizable read. By then it has everything that was ever committed. */
-    private Optional<Loss> afterRead(Member asked, ClusterView seen) {
+    private Optional<Loss> readPosition(Member member, ClusterView view) {
         try {
-            EtcdConnection connection = connections.to(
-                    seen.of(asked.id()).flatMap(MemberObservation::endpoint).orElseThrow());
-            connection.linearizableRead(CALL);
-            return Optional.of(connection.status(CALL))
-                    .filter(status -> status.memberId().equals(asked.id())
+            EtcdConnection connection = connections.to(view.observation(member.id())
+                    .flatMap(MemberObservation::endpoint)
+                    .orElseThrow());
+            connection.linearizableRead(CALL_TIMEOUT);
+            return Optional.of(connection.status(CALL_TIMEOUT))
+                    .filter(status -> status.memberId().equals(member.id())
                             && status.clusterId().hex().equals(clusterId))
                     .map(status ->
-                            new Loss(asked.id().hex(), asked.name(), cluster, Mark.of(status, time.now()), host));
+                            new Loss(member.id().hex(), member.name(), clusterMark, Mark.of(status, time.now()), host));
         } catch (EtcdException e) {
-            log.debug("{} is checked again later: {}", asked.label(), e.getMessage());
+            log.debug("{} is checked again later: {}", member.label(), e.getMessage());
             return Optional.empty();
         }
     }
@@ -691,45 +717,45 @@ public final class RollbackDetector implements AutoCloseable {
      *
      * @return what went wrong, in words; empty if nothing did
      */
-    private String exchange(HealthObservation now, MemberList list, EtcdFailover etcd) {
+    private String exchange(HealthObservation observation, MemberList list, EtcdFailover etcd) {
         String trouble = "";
-        Optional<KeyValue> standing = Optional.empty();
-        Optional<Remembered> written = Optional.empty();
-        boolean mayWrite = member.isPresent();
-        Map<MemberId, Mark> told = new HashMap<>();
+        Optional<KeyValue> localEntry = Optional.empty();
+        Optional<PersistedState> localRecord = Optional.empty();
+        boolean canPublish = localId.isPresent();
+        Map<MemberId, Mark> publishedMarks = new HashMap<>();
         try {
-            Map<Boolean, List<KeyValue>> isAcceptance = etcd.list(keys, QUESTION).stream()
+            Map<Boolean, List<KeyValue>> isAcceptance = etcd.list(keyPrefix, REQUEST_TIMEOUT).stream()
                     .collect(Collectors.partitioningBy(entry -> entry.key().equals(acceptanceKey())));
             isAcceptance
                     .getOrDefault(true, List.of())
                     .forEach(entry -> parseAcceptance(entry).ifPresent(this::apply));
             for (KeyValue entry : isAcceptance.getOrDefault(false, List.of())) {
-                boolean ofOwn =
-                        member.map(MemberId::hex).equals(Optional.of(entry.key().substring(keys.length())));
-                standing = ofOwn ? Optional.of(entry) : standing;
+                boolean isLocal = localId.map(MemberId::hex)
+                        .equals(Optional.of(entry.key().substring(keyPrefix.length())));
+                localEntry = isLocal ? Optional.of(entry) : localEntry;
                 try {
-                    MemberId id = MemberId.parse(entry.key().substring(keys.length()));
-                    Remembered record = VersionedJson.read(entry.value(), Remembered.class, "it");
+                    MemberId id = MemberId.parse(entry.key().substring(keyPrefix.length()));
+                    PersistedState record = VersionedJson.read(entry.value(), PersistedState.class, "it");
                     if (list.find(id).isEmpty()) {
-                        deleteRecord(entry, now, etcd);
+                        deleteRecord(entry, observation, etcd);
                     } else if (record.clusterId().equals(clusterId)
                             && !(isAccepted(id) && predatesAcceptance(record))) {
-                        told.put(id, record.own());
-                        learnFrom(id, record);
-                        written = ofOwn ? Optional.of(record) : written;
+                        publishedMarks.put(id, record.localMark());
+                        mergeRecord(id, record);
+                        localRecord = isLocal ? Optional.of(record) : localRecord;
                     }
                 } catch (CoordinationException | IllegalArgumentException e) {
                     trouble = entry.key() + " is ignored: " + e.getMessage();
-                    mayWrite &= !ofOwn;
+                    canPublish &= !isLocal;
                 }
             }
-            if (mayWrite) {
-                publish(written.orElse(Remembered.NOTHING), standing, etcd);
+            if (canPublish) {
+                publish(localRecord.orElse(PersistedState.EMPTY), localEntry, etcd);
             }
         } catch (EtcdException e) {
-            trouble = "high-water marks cannot be exchanged under " + keys + ": " + e.getMessage();
+            trouble = "high-water marks cannot be exchanged under " + keyPrefix + ": " + e.getMessage();
         }
-        marks = withOwn(told);
+        marks = withLocalMark(publishedMarks);
         return trouble;
     }
 
@@ -737,13 +763,14 @@ public final class RollbackDetector implements AutoCloseable {
      * Deletes the record of a member that was replaced. Requires a list that a quorum confirmed: if the member still
      * exists, its agent would write the record again.
      */
-    private static void deleteRecord(KeyValue entry, HealthObservation now, EtcdFailover etcd) throws EtcdException {
-        if (!now.cluster().listStale()) {
+    private static void deleteRecord(KeyValue entry, HealthObservation observation, EtcdFailover etcd)
+            throws EtcdException {
+        if (!observation.cluster().isListStale()) {
             etcd.commit(
                     Transaction.begin()
                             .ifModifiedAt(entry.key(), entry.modRevision())
                             .delete(entry.key()),
-                    QUESTION);
+                    REQUEST_TIMEOUT);
         }
     }
 
@@ -751,60 +778,65 @@ public final class RollbackDetector implements AutoCloseable {
      * Takes over what a record says. Only the agent next to a member can report its rollback: what other agents know
      * about it may be out of date.
      */
-    private void learnFrom(MemberId id, Remembered record) {
+    private void mergeRecord(MemberId id, PersistedState record) {
         record.rollbacks().stream()
                 .filter(loss -> loss.memberId().equals(id.hex()))
                 .forEach(loss -> rollbacks.putIfAbsent(id, loss));
         if (!predatesAcceptance(record)) {
             lostWrites = lostWrites.or(() -> Optional.ofNullable(record.lostWrites()));
         }
-        if (member.equals(Optional.of(id)) && isFollowed()) {
-            if (!run.equals(Optional.ofNullable(record.run()))) {
-                compareStart(record.own());
+        if (localId.equals(Optional.of(id)) && isStartupChecked()) {
+            if (!invocationId.equals(Optional.ofNullable(record.invocationId()))) {
+                checkForRollback(record.localMark());
             }
-            own = own.and(record.own());
+            localMark = localMark.merge(record.localMark());
         }
     }
 
-    private boolean predatesAcceptance(Remembered record) {
+    private boolean predatesAcceptance(PersistedState record) {
         return generation(record) < acceptedGeneration();
     }
 
     /** Whether the start of the newest run has been evaluated, as far as possible. */
-    private boolean isFollowed() {
-        return start.filter(begun -> run.equals(Optional.of(begun.run()))).isPresent();
+    private boolean isStartupChecked() {
+        return startup.filter(currentStartup -> invocationId.equals(Optional.of(currentStartup.invocationId())))
+                .isPresent();
     }
 
     /**
      * Writes evidence at once, but a higher mark only from time to time, and never before it was compared with the mark
      * that is already in etcd.
      */
-    private void publish(Remembered before, Optional<KeyValue> standing, EtcdFailover etcd) throws EtcdException {
-        Remembered now = isFollowed() ? remembered(run.orElse(null), own) : remembered(before.run(), before.own());
-        boolean evidence = !now.rollbacks().equals(before.rollbacks())
-                || !Objects.equals(now.lostWrites(), before.lostWrites())
-                || generation(now) > generation(before);
-        boolean grown = !Objects.equals(now.run(), before.run())
-                || now.own().term() != before.own().term()
-                || now.own().index() - before.own().index() >= STEP;
-        if (!evidence && !(grown && publishAgain.passed())) {
+    private void publish(PersistedState published, Optional<KeyValue> localEntry, EtcdFailover etcd)
+            throws EtcdException {
+        PersistedState current = isStartupChecked()
+                ? snapshot(invocationId.orElse(null), localMark)
+                : snapshot(published.invocationId(), published.localMark());
+        boolean findingsChanged = !current.rollbacks().equals(published.rollbacks())
+                || !Objects.equals(current.lostWrites(), published.lostWrites())
+                || generation(current) > generation(published);
+        boolean markAdvanced = !Objects.equals(current.invocationId(), published.invocationId())
+                || current.localMark().term() != published.localMark().term()
+                || current.localMark().index() - published.localMark().index() >= MIN_PUBLISH_DELTA;
+        if (!findingsChanged && !(markAdvanced && nextPublish.passed())) {
             return;
         }
-        publishAgain = time.after(PUBLISH_EVERY);
-        String key = keys + member.orElseThrow().hex();
-        Transaction guard = standing.map(entry -> Transaction.begin().ifModifiedAt(key, entry.modRevision()))
+        nextPublish = time.after(PUBLISH_INTERVAL);
+        String key = keyPrefix + localId.orElseThrow().hex();
+        Transaction guard = localEntry
+                .map(entry -> Transaction.begin().ifModifiedAt(key, entry.modRevision()))
                 .orElseGet(() -> Transaction.begin().ifAbsent(key));
         // If another write came first, the next check tries again, based on the new record.
-        etcd.commit(guard.put(key, VersionedJson.write(now)), QUESTION);
+        etcd.commit(guard.put(key, VersionedJson.write(current)), REQUEST_TIMEOUT);
     }
 
-    private Remembered remembered(@Nullable String comparedRun, Mark ofOwn) {
-        return new Remembered(
+    private PersistedState snapshot(@Nullable String checkedInvocationId, Mark mark) {
+        return new PersistedState(
                 clusterId,
-                member.map(MemberId::hex).orElse(null),
-                comparedRun,
-                ofOwn,
-                cluster,
+                localId.map(MemberId::hex).orElse(null),
+                checkedInvocationId,
+                mark,
+                clusterMark,
                 List.copyOf(rollbacks.values()),
                 lostWrites.orElse(null),
                 acceptance.orElse(null));
@@ -812,14 +844,14 @@ public final class RollbackDetector implements AutoCloseable {
 
     /** Saves at every check, so that nothing remains to be written when the agent ends: its disk may hang. */
     private void save() {
-        Remembered now = remembered(run.orElse(null), own);
-        known = now;
-        if (!now.equals(saved) && file.write(now, "may not notice that a member was rolled back")) {
-            saved = now;
+        PersistedState current = snapshot(invocationId.orElse(null), localMark);
+        state = current;
+        if (!current.equals(savedState) && file.write(current, "may not notice that a member was rolled back")) {
+            savedState = current;
         }
     }
 
-    private static String written(Instant time) {
+    private static String formatTime(Instant time) {
         return time.truncatedTo(ChronoUnit.SECONDS).toString();
     }
 

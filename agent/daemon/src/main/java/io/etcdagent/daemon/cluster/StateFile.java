@@ -22,18 +22,18 @@ final class StateFile<T extends Record> {
 
     private final AtomicFile file;
     private final Class<T> type;
-    private final String what;
+    private final String description;
 
     /**
      * The last failure that was logged. Callers try again every few seconds, and the journal may be on the same disk.
      */
     private String lastFailure = "";
 
-    /** @param what the content as it is called in a message: {@code a member list} */
-    StateFile(Path path, Class<T> type, String what) {
+    /** @param description the content as it is called in a message: {@code a member list} */
+    StateFile(Path path, Class<T> type, String description) {
         this.file = new AtomicFile(path);
         this.type = type;
-        this.what = what;
+        this.description = description;
     }
 
     Path path() {
@@ -43,18 +43,18 @@ final class StateFile<T extends Record> {
     /**
      * The content; empty if there is no file, or if this agent cannot read it.
      *
-     * @param understand may throw any {@link RuntimeException} if the content is not from this agent
+     * @param parser may throw any {@link RuntimeException} if the content is not from this agent
      */
-    <R> Optional<R> read(Function<T, R> understand) {
+    <R> Optional<R> read(Function<T, R> parser) {
         try {
             Optional<String> text = file.read();
             return text.isEmpty()
                     ? Optional.empty()
-                    : Optional.of(understand.apply(VersionedJson.read(text.get(), type, "it")));
+                    : Optional.of(parser.apply(VersionedJson.read(text.get(), type, "it")));
         } catch (IOException | CoordinationException | RuntimeException e) {
             // For text that is not ours, URIs, numbers and dates each throw a different exception.
-            log.warn("{} is not {} that this agent can read: {}", path(), what, e.toString());
-            leave("unreadable");
+            log.warn("{} is not {} that this agent can read: {}", path(), description, e.toString());
+            moveAside("unreadable");
             return Optional.empty();
         }
     }
@@ -63,10 +63,10 @@ final class StateFile<T extends Record> {
      * Replaces the content. A failure is only logged, because a full or read-only disk must not keep anybody from
      * seeing the cluster's state.
      *
-     * @param lost what this agent may do after a restart because the content is missing
+     * @param consequence what this agent may do after a restart because the content is missing
      * @return whether the content was written
      */
-    boolean write(T content, String lost) {
+    boolean write(T content, String consequence) {
         try {
             file.write(VersionedJson.write(content));
             lastFailure = "";
@@ -78,7 +78,7 @@ final class StateFile<T extends Record> {
                         "{} could not be written; after a restart this agent {} (check df and the directory's owner):"
                                 + " {}",
                         path(),
-                        lost,
+                        consequence,
                         lastFailure);
             }
             return false;
@@ -86,7 +86,7 @@ final class StateFile<T extends Record> {
     }
 
     /** Renames the file, so that the next write creates a new one. */
-    void leave(String suffix) {
+    void moveAside(String suffix) {
         try {
             log.warn("{} is now {}", path(), file.moveAside(suffix));
         } catch (IOException e) {

@@ -13,9 +13,10 @@ import java.util.stream.Collectors;
 public record TlsAdvice(TlsFailure failure, String cause) {
 
     /** etcd reloads certificates and keys at each handshake, but its CA files only at startup (etcd issue 11555). */
-    public static final String ROTATE_CA = "A new CA takes three rounds, each on all hosts: add it to the CA files,"
-            + " then etcd-agentctl rolling-restart; install the new certificates; remove the old CA, then"
-            + " etcd-agentctl rolling-restart";
+    public static final String CA_ROTATION_STEPS =
+            "A new CA takes three rounds, each on all hosts: add it to the CA files,"
+                    + " then etcd-agentctl rolling-restart; install the new certificates; remove the old CA, then"
+                    + " etcd-agentctl rolling-restart";
 
     /**
      * Explains the failure that comes first in {@link TlsFailure}. A restart is thus only advised if the certificates on
@@ -63,12 +64,12 @@ public record TlsAdvice(TlsFailure failure, String cause) {
                 "Check the clocks, and renew the certificate with the same CA; etcd reloads it without a restart";
             case SERVER_UNTRUSTED, CLIENT_REJECTED ->
                 "On each host, check the files that etcd-agent --check-config lists: openssl verify -CAfile CA CERT."
-                        + " Put back the previous files where they were replaced. " + ROTATE_CA;
+                        + " Put back the previous files where they were replaced. " + CA_ROTATION_STEPS;
             case SERVER_INVALID ->
                 "Renew it with every name and address of its member; etcd reloads it without a restart";
             case STALE_CA ->
                 "With a short outage: on all those hosts at once, systemctl restart " + unit
-                        + ". Without one: put back the previous CA, certificates and keys. " + ROTATE_CA;
+                        + ". Without one: put back the previous CA, certificates and keys. " + CA_ROTATION_STEPS;
             case NOT_TLS -> "Compare its listen and advertise URLs: etcd-agent --check-config";
         };
     }

@@ -34,13 +34,13 @@ public final class UnitHistory {
 
     private static final Logger log = LoggerFactory.getLogger(UnitHistory.class);
 
-    private static final Duration TOLD_FOR = Duration.ofHours(24);
+    private static final Duration CHANGE_RETENTION = Duration.ofHours(24);
 
     /** A change is not logged if the last one of its kind is more recent: etcd may keep exiting. */
-    private static final Duration LOG_AGAIN = Duration.ofMinutes(1);
+    private static final Duration MIN_LOG_INTERVAL = Duration.ofMinutes(1);
 
     /** Identifies the present boot of this machine. */
-    public interface Boot {
+    public interface BootIdSource {
         String id() throws IOException;
     }
 
@@ -48,36 +48,43 @@ public final class UnitHistory {
      * This agent's last operation according to its journal. It shows which stops and starts were the agent's own.
      *
      * @param phase the phase that the operation was about to begin, or began last
-     * @param runBefore the run of etcd that the operation was to stop; empty if it was to stop none
+     * @param stoppedInvocation the run of etcd that the operation was to stop; empty if it was to stop none
      */
-    public record OwnOperation(
-            String operation, OperationKind kind, OperationState state, Phase phase, Optional<String> runBefore) {
+    public record LastOperation(
+            String operation,
+            OperationKind kind,
+            OperationState state,
+            Phase phase,
+            Optional<String> stoppedInvocation) {
 
         /** Whether this is an explicit stop that was carried out and keeps etcd down. */
-        public boolean keepsDown() {
+        public boolean keepsMemberDown() {
             return state == OperationState.RUNNING && kind == OperationKind.STOP && phase == Phase.HOOK;
         }
 
         /** Whether the operation may be stopping or starting etcd now. */
-        boolean atWork() {
-            return state == OperationState.RUNNING && kind.mayHaveStoppedEtcd(phase) && !keepsDown();
+        boolean isControllingUnit() {
+            return state == OperationState.RUNNING && kind.mayHaveStoppedEtcd(phase) && !keepsMemberDown();
         }
 
         /**
          * Whether the operation ended that run of etcd. An operation that was refused, cancelled or failed at the last
          * check before the stop did not: the journal already has the phase of the stop, but etcd kept running.
          */
-        public boolean stopped(Optional<String> run) {
+        public boolean hasStopped(Optional<String> invocationId) {
             boolean undone =
                     phase == Phase.STOP && state != OperationState.RUNNING && state != OperationState.SUCCEEDED;
-            return kind.mayHaveStoppedEtcd(phase) && !undone && run.isPresent() && run.equals(runBefore);
+            return kind.mayHaveStoppedEtcd(phase)
+                    && !undone
+                    && invocationId.isPresent()
+                    && invocationId.equals(stoppedInvocation);
         }
 
         /**
          * Whether the operation also started the first run after that one. A stop starts nothing, unless it went wrong.
          */
-        boolean startedAfter(Optional<String> run) {
-            return (kind != OperationKind.STOP || kind.startBegan(phase)) && stopped(run);
+        boolean hasRestarted(Optional<String> invocationId) {
+            return (kind != OperationKind.STOP || kind.startBegan(phase)) && hasStopped(invocationId);
         }
     }
 
@@ -85,11 +92,11 @@ public final class UnitHistory {
      * The newest run of etcd that was seen, whether or not it has ended.
      *
      * @param bootId the boot of the machine during which the run was seen
-     * @param invocation the unit's name for the run; absent while none is known
+     * @param id the unit's name for the run; absent while none is known
      * @param running whether the run was still going on
      */
     @Json
-    public record Run(String bootId, @Nullable String invocation, boolean running) {
+    public record Invocation(String bootId, @Nullable String id, boolean running) {
 
         /**
          * What happened between this check and a later one without this agent's doing. If it is unclear who caused a
@@ -100,133 +107,146 @@ public final class UnitHistory {
          * once, and reports the result. While the operation's step runs with etcd down, not even a reboot counts,
          * because the step may have caused it.
          *
-         * @param ownStartAhead whether this agent was about to start etcd, outside of any operation, at this check
-         * @param own this agent's last operation, read after the later check: if it were read before, a stop that the
+         * @param startPending whether this agent was about to start etcd, outside of any operation, at this check
+         * @param lastOperation this agent's last operation, read after the later check: if it were read before, a stop that the
          *     check shows could be missing
          */
-        Optional<ExternalChangeKind> foreignChange(Run now, boolean ownStartAhead, Optional<OwnOperation> own) {
-            if (!bootId.equals(now.bootId)) {
-                boolean ours = own.filter(work -> work.atWork() && work.phase() == Phase.HOOK)
+        Optional<ExternalChangeKind> externalChange(
+                Invocation current, boolean startPending, Optional<LastOperation> lastOperation) {
+            if (!bootId.equals(current.bootId)) {
+                boolean causedByAgent = lastOperation
+                        .filter(operation -> operation.isControllingUnit() && operation.phase() == Phase.HOOK)
                         .isPresent();
-                return !ours && (running || now.running) ? Optional.of(ExternalChangeKind.REBOOTED) : Optional.empty();
+                return !causedByAgent && (running || current.running)
+                        ? Optional.of(ExternalChangeKind.REBOOTED)
+                        : Optional.empty();
             }
-            if (own.filter(OwnOperation::atWork).isPresent()) {
+            if (lastOperation.filter(LastOperation::isControllingUnit).isPresent()) {
                 return Optional.empty();
             }
-            Optional<String> run = Optional.ofNullable(invocation);
-            boolean same = Objects.equals(invocation, now.invocation);
-            if (now.running) {
-                boolean ours = ownStartAhead
-                        || own.filter(work -> work.startedAfter(run)).isPresent();
-                return same || ours ? Optional.empty() : Optional.of(ExternalChangeKind.RESTARTED);
+            Optional<String> invocationId = Optional.ofNullable(id);
+            boolean sameInvocation = Objects.equals(id, current.id);
+            if (current.running) {
+                boolean causedByAgent = startPending
+                        || lastOperation
+                                .filter(operation -> operation.hasRestarted(invocationId))
+                                .isPresent();
+                return sameInvocation || causedByAgent ? Optional.empty() : Optional.of(ExternalChangeKind.RESTARTED);
             }
-            boolean ours = !running || own.filter(work -> work.stopped(run)).isPresent();
+            boolean causedByAgent = !running
+                    || lastOperation
+                            .filter(operation -> operation.hasStopped(invocationId))
+                            .isPresent();
             // This includes a run that began and ended between the two checks: whoever started it, this agent did not
             // end it.
-            return same && ours ? Optional.empty() : Optional.of(ExternalChangeKind.STOPPED);
+            return sameInvocation && causedByAgent ? Optional.empty() : Optional.of(ExternalChangeKind.STOPPED);
         }
     }
 
     /**
      * The file {@code runs.json}.
      *
-     * @param foreign absent if there is no change left to show
+     * @param externalChange absent if there is no change left to show
      */
     @Json
-    public record Stored(Run run, @Nullable ExternalChange foreign) {}
+    public record PersistedHistory(
+            Invocation invocation, @Nullable ExternalChange externalChange) {}
 
-    private final StateFile<Stored> file;
+    private final StateFile<PersistedHistory> file;
     private final NodeIdentity identity;
-    private final Supplier<String> member;
-    private final Boot boot;
-    private final Supplier<Optional<OwnOperation>> ownOperation;
+    private final Supplier<String> memberLabel;
+    private final BootIdSource boot;
+    private final Supplier<Optional<LastOperation>> lastOperationSource;
     private final Time time;
 
-    private Optional<Stored> last;
-    private boolean ownStartAhead;
+    private Optional<PersistedHistory> last;
+    private boolean startPending;
 
     /**
      * Reads what was remembered in a directory. A file that this agent cannot understand is moved aside and counts as
      * missing.
      *
-     * @param known names the local member in messages
-     * @param ownOperation returns this agent's newest operation; empty also if that is unknown
+     * @param cache names the local member in messages
+     * @param lastOperationSource returns this agent's newest operation; empty also if that is unknown
      */
     public UnitHistory(
             Path stateDirectory,
             NodeIdentity identity,
-            MemberCache known,
-            Boot boot,
-            Supplier<Optional<OwnOperation>> ownOperation,
+            MemberCache cache,
+            BootIdSource boot,
+            Supplier<Optional<LastOperation>> lastOperationSource,
             Time time) {
-        this.file = new StateFile<>(stateDirectory.resolve("runs.json"), Stored.class, "a record of etcd's runs");
+        this.file =
+                new StateFile<>(stateDirectory.resolve("runs.json"), PersistedHistory.class, "a record of etcd's runs");
         this.identity = identity;
-        this.member = known::localLabel;
+        this.memberLabel = cache::localLabel;
         this.boot = boot;
-        this.ownOperation = ownOperation;
+        this.lastOperationSource = lastOperationSource;
         this.time = time;
-        this.last = file.read(UnitHistory::whole);
+        this.last = file.read(UnitHistory::validate);
     }
 
-    private static Stored whole(Stored stored) {
-        Optional.ofNullable(stored.foreign()).ifPresent(UnitHistory::at);
+    private static PersistedHistory validate(PersistedHistory stored) {
+        Optional.ofNullable(stored.externalChange()).ifPresent(UnitHistory::detectedAt);
         return stored;
     }
 
-    private static Instant at(ExternalChange change) {
+    private static Instant detectedAt(ExternalChange change) {
         return Instant.parse(change.detectedAt());
     }
 
     /** The newest foreign change that is still shown, as of the last check. */
-    Optional<ExternalChange> foreign() {
-        return last.flatMap(stored -> Optional.ofNullable(stored.foreign()));
+    Optional<ExternalChange> externalChange() {
+        return last.flatMap(stored -> Optional.ofNullable(stored.externalChange()));
     }
 
     /** Compares the unit's state with the one at the previous check. */
-    public void see(UnitState state) {
-        Run now = run(state).orElse(null);
-        if (now == null) {
+    public void update(UnitState state) {
+        Invocation current = toInvocation(state).orElse(null);
+        if (current == null) {
             return;
         }
-        Optional<OwnOperation> own = ownOperation.get();
-        Instant tooOld = time.now().minus(TOLD_FOR);
-        Optional<ExternalChange> told = last.flatMap(before -> before.run().foreignChange(now, ownStartAhead, own))
+        Optional<LastOperation> lastOperation = lastOperationSource.get();
+        Instant cutoff = time.now().minus(CHANGE_RETENTION);
+        Optional<ExternalChange> change = last.flatMap(
+                        previous -> previous.invocation().externalChange(current, startPending, lastOperation))
                 .map(this::report)
-                .or(() -> foreign().filter(before -> at(before).isAfter(tooOld)));
-        ownStartAhead &= !now.running();
-        Stored seen = new Stored(now, told.orElse(null));
-        if (!last.equals(Optional.of(seen))) {
-            last = Optional.of(seen);
-            file.write(seen, "may report a change twice, or its own as somebody else's");
+                .or(() ->
+                        externalChange().filter(previous -> detectedAt(previous).isAfter(cutoff)));
+        startPending &= !current.running();
+        PersistedHistory history = new PersistedHistory(current, change.orElse(null));
+        if (!last.equals(Optional.of(history))) {
+            last = Optional.of(history);
+            file.write(history, "may report a change twice, or its own as somebody else's");
         }
     }
 
     /**
      * Notes that this agent is about to start an etcd that is down, outside of any operation.
      *
-     * @param down the state before the start, which may itself be a foreign change
+     * @param downState the state before the start, which may itself be a foreign change
      */
-    public void aboutToStart(UnitState down) {
-        see(down);
-        ownStartAhead = true;
+    public void aboutToStart(UnitState downState) {
+        update(downState);
+        startPending = true;
     }
 
     /** The run that a state shows; empty if there is nothing to compare. */
-    private Optional<Run> run(UnitState state) {
+    private Optional<Invocation> toInvocation(UnitState state) {
         if (state.activeState() == UnitState.ActiveState.UNKNOWN) {
             return Optional.empty();
         }
         try {
-            String now = boot.id();
+            String bootId = boot.id();
             if (!state.isDown()) {
-                return state.invocationId().map(run -> new Run(now, run, true));
+                return state.invocationId().map(invocationId -> new Invocation(bootId, invocationId, true));
             }
             // systemd forgets the invocation of a unit that is down and that nothing refers to.
-            Optional<String> remembered = last.map(Stored::run)
-                    .filter(before -> before.bootId().equals(now))
-                    .map(Run::invocation);
-            return Optional.of(
-                    new Run(now, state.invocationId().or(() -> remembered).orElse(null), false));
+            Optional<String> previousId = last.map(PersistedHistory::invocation)
+                    .filter(previous -> previous.bootId().equals(bootId))
+                    .map(Invocation::id);
+            return Optional.of(new Invocation(
+                    bootId, state.invocationId().or(() -> previousId).orElse(null), false));
         } catch (IOException e) {
             log.debug("The boot id cannot be read, so nothing is compared: {}", e.toString());
             return Optional.empty();
@@ -234,17 +254,18 @@ public final class UnitHistory {
     }
 
     private ExternalChange report(ExternalChangeKind kind) {
-        String who = identity.unitName() + " of " + member.get() + " on " + identity.host();
+        String subject = identity.unitName() + " of " + memberLabel.get() + " on " + identity.host();
         String message = switch (kind) {
-            case REBOOTED -> who + " was stopped by a reboot of the host, not by this agent";
+            case REBOOTED -> subject + " was stopped by a reboot of the host, not by this agent";
             case RESTARTED ->
-                who + " was restarted, but not by this agent: by hand, by a package, or because etcd exited";
-            case STOPPED -> who + " was stopped or exited, but not by this agent";
+                subject + " was restarted, but not by this agent: by hand, by a package, or because etcd exited";
+            case STOPPED -> subject + " was stopped or exited, but not by this agent";
         };
         message += "; see: etcd-agentctl status; " + identity.manualCommands().log();
         Instant now = time.now();
-        if (foreign()
-                .filter(before -> before.kind() == kind && at(before).isAfter(now.minus(LOG_AGAIN)))
+        if (externalChange()
+                .filter(previous ->
+                        previous.kind() == kind && detectedAt(previous).isAfter(now.minus(MIN_LOG_INTERVAL)))
                 .isEmpty()) {
             log.warn("{}", message);
         }

@@ -27,7 +27,7 @@ final class ClusterEvidence {
     }
 
     static Outcome lostWrites(Evidence evidence) {
-        return Outcome.proof(evidence.cluster().loss().cluster());
+        return Outcome.proof(evidence.cluster().dataLoss().cluster());
     }
 
     static Outcome staleCa(Evidence evidence) {

@@ -96,7 +96,7 @@ final class Diagnosis {
                 List.copyOf(ruledOut),
                 evidence.log().last(),
                 List.copyOf(evidence.unseen()),
-                evidence.check().at().toString());
+                evidence.check().observedAt().toString());
     }
 
     private static boolean isRedundant(Found candidate, List<Found> all, Evidence evidence) {

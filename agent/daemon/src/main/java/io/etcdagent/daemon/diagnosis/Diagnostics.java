@@ -3,7 +3,7 @@ package io.etcdagent.daemon.diagnosis;
 import io.etcdagent.daemon.cluster.HealthObservation;
 import io.etcdagent.daemon.cluster.NodeIdentity;
 import io.etcdagent.daemon.cluster.RollbackDetector.Mark;
-import io.etcdagent.daemon.cluster.UnitHistory.OwnOperation;
+import io.etcdagent.daemon.cluster.UnitHistory.LastOperation;
 import io.etcdagent.daemon.discovery.LocalMember;
 import io.etcdagent.daemon.discovery.SourcedValue;
 import io.etcdagent.daemon.etcd.MemberId;
@@ -39,7 +39,7 @@ public final class Diagnostics implements Supplier<DiagnosisReport> {
     private final EtcdUnit unit;
     private final Supplier<HealthObservation> freshLook;
     private final Supplier<Optional<LocalMember>> configured;
-    private final Supplier<Optional<OwnOperation>> lastOperation;
+    private final Supplier<Optional<LastOperation>> lastOperation;
     private final DiskReader diskReader;
     private final Supplier<Map<MemberId, Mark>> highWater;
 
@@ -56,7 +56,7 @@ public final class Diagnostics implements Supplier<DiagnosisReport> {
             EtcdUnit unit,
             Supplier<HealthObservation> freshLook,
             Supplier<Optional<LocalMember>> configured,
-            Supplier<Optional<OwnOperation>> lastOperation,
+            Supplier<Optional<LastOperation>> lastOperation,
             DiskReader diskReader,
             Supplier<Map<MemberId, Mark>> highWater) {
         this.node = node;
@@ -172,7 +172,7 @@ public final class Diagnostics implements Supplier<DiagnosisReport> {
             run.addAll(unit.invocationLog(LINES));
             // A run that has ended speaks for itself.
             if (check.unit()
-                    .filter(state -> startedAgain(state, check.at()))
+                    .filter(state -> startedAgain(state, check.observedAt()))
                     .filter(state -> state.mainPid() != 0 || run.isEmpty())
                     .isPresent()) {
                 before = EtcdLog.runBefore(unit.logTail(LINES));

@@ -1,7 +1,7 @@
 package io.etcdagent.daemon.diagnosis;
 
 import io.etcdagent.daemon.cluster.ClusterView;
-import io.etcdagent.daemon.cluster.ClusterView.ForeignCluster;
+import io.etcdagent.daemon.cluster.ClusterView.ClusterMismatch;
 import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.cluster.RollbackDetector.Mark;
 import io.etcdagent.daemon.diagnosis.Evidence.Outcome;
@@ -188,7 +188,7 @@ record DiskEvidence(
 
     /** Judged by the member that answers here, or by the log. */
     static Outcome ofAnotherCluster(Evidence evidence) {
-        Optional<ForeignCluster> answering = evidence.cluster().foreign();
+        Optional<ClusterMismatch> answering = evidence.cluster().clusterMismatch();
         return answering.isPresent()
                 ? Outcome.holds(answering.get().describe())
                 : wal(
@@ -223,12 +223,12 @@ record DiskEvidence(
                                         Optional.ofNullable(evidence.highWater().get(owner)))
                                 .filter(mark -> endsBefore(log, mark))
                                 .map(mark -> endOf(log) + ", but had entry " + number(mark.index()) + " and term "
-                                        + number(mark.term()) + " at " + mark.at() + "."));
+                                        + number(mark.term()) + " at " + mark.observedAt() + "."));
     }
 
     /** Only for a log that etcd would accept as it is. The end of a damaged log is not its real end. */
     private static boolean endsBefore(WalSummary log, Mark mark) {
-        return log.possible() && new Mark(log.startsUpToTerm(), log.startsUpTo(), "").lacks(mark);
+        return log.possible() && new Mark(log.startsUpToTerm(), log.startsUpTo(), "").isMissingEntriesOf(mark);
     }
 
     /**
@@ -267,7 +267,7 @@ record DiskEvidence(
                 .map(owner -> new ClusterId(owner.clusterId()))
                 .equals(cluster.members().map(MemberList::clusterId));
         long commit = log.hardState().map(WalSummary.HardState::commit).orElse(0L);
-        return sameCluster && Long.compareUnsigned(cluster.newestEntry(), commit) < 0;
+        return sameCluster && Long.compareUnsigned(cluster.maxCommitIndex(), commit) < 0;
     }
 
     private static String endOf(WalSummary log) {

@@ -5,7 +5,7 @@ import io.etcdagent.daemon.cluster.HealthObservation;
 import io.etcdagent.daemon.cluster.Liveness;
 import io.etcdagent.daemon.cluster.NodeIdentity;
 import io.etcdagent.daemon.cluster.RollbackDetector.Mark;
-import io.etcdagent.daemon.cluster.UnitHistory.OwnOperation;
+import io.etcdagent.daemon.cluster.UnitHistory.LastOperation;
 import io.etcdagent.daemon.discovery.LocalMember;
 import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberId;
@@ -42,7 +42,7 @@ record Evidence(
         Optional<DiskEvidence> disk,
         EtcdLog log,
         Optional<FileChange> change,
-        Optional<OwnOperation> lastOperation,
+        Optional<LastOperation> lastOperation,
         Map<MemberId, Mark> highWater,
         List<String> unseen) {
 
@@ -118,7 +118,7 @@ record Evidence(
      */
     Optional<MemberId> localId() {
         return cluster()
-                .local()
+                .localId()
                 .or(() -> atOwnPeerUrl().map(Member::id))
                 .or(() -> disk.flatMap(found -> found.walOwner(cluster())));
     }
@@ -217,7 +217,7 @@ record Evidence(
         Outcome found = any(
                 member -> unhealthy(member)
                         .filter(any -> cluster().liveness(member) != Liveness.DEAD
-                                && !cluster().answers().containsKey(member)),
+                                && !cluster().statusByMember().containsKey(member)),
                 "Every member that is running has the expected IDs now.");
         boolean localUnidentified =
                 localMember().isEmpty() || ExitEvidence.line(this).isPresent();
@@ -245,7 +245,7 @@ record Evidence(
         if (id.isEmpty() || cluster().members().isEmpty()) {
             return Outcome.unknown("The member's id or the member list is not known.");
         }
-        if (cluster().listStale()) {
+        if (cluster().isListStale()) {
             return Outcome.unknown("No quorum confirms the member list now, so it does not show who was removed.");
         }
         String successor = atOwnPeerUrl()
@@ -272,7 +272,7 @@ record Evidence(
 
     Outcome quorumWithoutMember() {
         List<Member> serving = cluster().servingVoters();
-        return serving.isEmpty() || cluster().listStale()
+        return serving.isEmpty() || cluster().isListStale()
                 ? Outcome.fails("No quorum confirms the member list.")
                 : Outcome.holds(serving.stream().map(Member::label).collect(Collectors.joining(", "))
                         + " form the quorum of cluster "
@@ -294,7 +294,7 @@ record Evidence(
         long notDead = list.voters().stream()
                 .filter(voter -> cluster().liveness(voter) != Liveness.DEAD)
                 .count();
-        List<MemberStatus> statuses = List.copyOf(cluster().answers().values());
+        List<MemberStatus> statuses = List.copyOf(cluster().statusByMember().values());
         boolean leaderless = !statuses.isEmpty()
                 && statuses.stream().allMatch(status -> status.leader().isNone());
         return notDead < list.quorum() || leaderless
@@ -355,7 +355,7 @@ record Evidence(
     }
 
     Outcome certificateNotValid() {
-        Instant now = check.at();
+        Instant now = check.observedAt();
         return Outcome.proof(configured
                 .flatMap(LocalMember::served)
                 .flatMap(served -> served.first()
@@ -409,7 +409,7 @@ record Evidence(
 
     Outcome stoppedOnPurpose() {
         return lastOperation
-                .filter(OwnOperation::keepsDown)
+                .filter(LastOperation::keepsMemberDown)
                 .map(work ->
                         Outcome.holds("Operation " + work.operation() + " of this agent stopped it, to keep it down."))
                 .orElseGet(() -> Outcome.fails("This agent did not stop it to keep it down."));

@@ -46,7 +46,7 @@ final class FailureCatalogue {
             "Do not wipe or replace the member: its settings are the cause.";
     private static final String DATA_IS_FINE = "Do not wipe or replace the member: its data is fine.";
     private static final String ACCEPT_RESTORE =
-            "If the restore was intended, and the restored members are running: " + RollbackDetector.ACCEPT;
+            "If the restore was intended, and the restored members are running: " + RollbackDetector.ACCEPT_COMMAND;
     private static final String KEEP_TLS = "Do not turn off TLS or replace members because of this.";
 
     static final List<Failure> ALL = List.of(
@@ -472,7 +472,8 @@ final class FailureCatalogue {
                     .means("A certificate was issued by a CA that the other side does not trust.")
                     .because("etcd keeps using its trusted CA file as it was when etcd started.")
                     .next("Compare on each host ({settings}): openssl verify -CAfile TRUSTED-CA CERT")
-                    .next("If the CA was replaced, put back the previous files on all hosts. " + TlsAdvice.ROTATE_CA)
+                    .next("If the CA was replaced, put back the previous files on all hosts. "
+                            + TlsAdvice.CA_ROTATION_STEPS)
                     .avoid(KEEP_TLS, NOT_RECOMMENDED),
             failure(DiagnosisId.CERTIFICATE_NAMES, BLOCKING)
                     .logs("x509: certificate is valid for .*, not ")

@@ -117,7 +117,7 @@ final class NextSteps {
             // A quorum serves, so the shortage comes from members that were rolled back. They would wait for each
             // other.
             steps.add("To continue with the data that the serving members have, on one of their hosts: "
-                    + RollbackDetector.ACCEPT);
+                    + RollbackDetector.ACCEPT_COMMAND);
             steps.add("Then check again here: etcd-agentctl diagnose");
             return steps;
         }
@@ -207,9 +207,11 @@ final class NextSteps {
     }
 
     static List<String> findOtherCluster(Evidence evidence) {
-        if (evidence.cluster().foreign().isPresent()) {
-            return List.of(
-                    evidence.cluster().foreign().get().remedy(evidence.node().unitName()));
+        if (evidence.cluster().clusterMismatch().isPresent()) {
+            return List.of(evidence.cluster()
+                    .clusterMismatch()
+                    .get()
+                    .remedy(evidence.node().unitName()));
         }
         if (evidence.localId().flatMap(evidence.cluster()::status).isPresent()) {
             return List.of("This member is not the stray one. On the hosts of " + unhealthyOthers(evidence)
@@ -236,7 +238,7 @@ final class NextSteps {
     static String etcdctl(Evidence evidence) {
         ClusterView cluster = evidence.cluster();
         String endpoints = cluster.servingVoters().stream()
-                .flatMap(voter -> cluster.of(voter.id()).flatMap(MemberObservation::endpoint).stream())
+                .flatMap(voter -> cluster.observation(voter.id()).flatMap(MemberObservation::endpoint).stream())
                 .map(URI::toString)
                 .collect(Collectors.joining(","));
         return (endpoints.isEmpty() ? "" : "ETCDCTL_ENDPOINTS=" + endpoints + " ")

@@ -28,7 +28,7 @@ public final class DiskSpaceGate {
      * for a disk that the agent cannot inspect.
      */
     public static GateView forLocalMember(ClusterView cluster, OptionalLong freeBytes, Set<GateId> overrides) {
-        Optional<MemberStatus> status = cluster.local().flatMap(cluster::status);
+        Optional<MemberStatus> status = cluster.localId().flatMap(cluster::status);
         if (status.isEmpty()) {
             return closed(
                             "The local member does not report the size of its backend file.",

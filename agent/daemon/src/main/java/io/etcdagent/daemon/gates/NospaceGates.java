@@ -94,7 +94,7 @@ public final class NospaceGates {
         for (Member member : cluster.members().orElseThrow().members()) {
             cluster.unhealthyReason(member).ifPresent(unhealthy::add);
         }
-        if (cluster.listStale()) {
+        if (cluster.isListStale()) {
             unhealthy.add("no quorum confirms the member list now");
         }
         return unhealthy.isEmpty()

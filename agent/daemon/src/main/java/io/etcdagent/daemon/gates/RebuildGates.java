@@ -162,10 +162,10 @@ public final class RebuildGates {
     /** Nobody serves this cluster any more, or one that was rebuilt from it, and too few voters run for a quorum. */
     private static Finding noQuorum(Situation now) {
         ClusterView cluster = now.observation().cluster();
-        if (cluster.foreign().isPresent()) {
+        if (cluster.clusterMismatch().isPresent()) {
             return closed(
-                    cluster.foreign().get().describe(),
-                    cluster.foreign().get().remedy(now.manualCommands().unit()));
+                    cluster.clusterMismatch().get().describe(),
+                    cluster.clusterMismatch().get().remedy(now.manualCommands().unit()));
         }
         if (now.otherClusters().isPresent()) {
             return closed(

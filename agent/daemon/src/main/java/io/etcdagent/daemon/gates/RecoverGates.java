@@ -143,8 +143,8 @@ public final class RecoverGates {
     /** The member list can be trusted. This node's member need not be alive or on the list. */
     private static Finding clusterReachable(ClusterView cluster, String unit) {
         if (cluster.members().isPresent()
-                && cluster.listStale()
-                && cluster.foreign().isEmpty()) {
+                && cluster.isListStale()
+                && cluster.clusterMismatch().isEmpty()) {
             // The members may have a quorum, and only reject this agent.
             return closed(
                     "No voter confirms a quorum; the last one did "

@@ -97,7 +97,7 @@ public final class StartGates {
      */
     public List<GateView> check(HealthObservation now) {
         if (leaderCommit.isEmpty() && now.unit().filter(UnitState::isActive).isPresent()) {
-            leaderCommit = now.cluster().leaderCommit();
+            leaderCommit = now.cluster().leaderCommitIndex();
         }
         List<GateView> results = new ArrayList<>();
         results.add(result(GateId.UNIT_ACTIVE, unitActive(now)));
@@ -195,15 +195,16 @@ public final class StartGates {
      * directory, or with that of another member.
      */
     private Finding sameMember(ClusterView seen) {
-        if (seen.foreign().isPresent()) {
-            return mismatch(
-                    inWords(seen.foreign().get().member(), seen.foreign().get().found()));
+        if (seen.clusterMismatch().isPresent()) {
+            return mismatch(inWords(
+                    seen.clusterMismatch().get().member(),
+                    seen.clusterMismatch().get().actualCluster()));
         }
-        if (seen.local().filter(local -> !local.equals(member)).isPresent()) {
-            return mismatch("member " + seen.local().get().hex());
+        if (seen.localId().filter(local -> !local.equals(member)).isPresent()) {
+            return mismatch("member " + seen.localId().get().hex());
         }
         Optional<MemberStatus> status = seen.status(member);
-        if (seen.local().isEmpty() || status.isEmpty()) {
+        if (seen.localId().isEmpty() || status.isEmpty()) {
             return noAnswer(seen);
         }
         String found = inWords(status.get().memberId(), status.get().clusterId());
@@ -227,7 +228,7 @@ public final class StartGates {
         if (status.isEmpty()) {
             return noAnswer(seen);
         }
-        MemberObservation local = seen.of(member).orElseThrow();
+        MemberObservation local = seen.observation(member).orElseThrow();
         String label = local.member().label();
         if (local.readFailure().isPresent()) {
             return closed(
@@ -240,7 +241,7 @@ public final class StartGates {
                     ? open(label + " is a learner, and follows the leader.")
                     : closed(label + " is a learner, which does not serve linearizable reads.", whereToLook());
         }
-        return local.healthy()
+        return local.isHealthy()
                 ? open("A linearizable read through " + label + " succeeded.")
                 : closed(label + " has not joined the cluster yet.", whereToLook());
     }
@@ -282,7 +283,7 @@ public final class StartGates {
     private Finding noAnswer(ClusterView seen) {
         return closed(
                 "The local member " + member.hex() + " does not answer: "
-                        + seen.of(member)
+                        + seen.observation(member)
                                 .map(local -> local.statusFailure().orElse("it has not joined yet"))
                                 .orElse("it is not on any known member list"),
                 whereToLook());

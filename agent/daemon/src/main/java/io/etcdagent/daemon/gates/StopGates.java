@@ -7,7 +7,7 @@ import static io.etcdagent.daemon.gates.Gate.soft;
 import static io.etcdagent.daemon.gates.OtherMembers.labels;
 
 import io.etcdagent.daemon.cluster.ClusterView;
-import io.etcdagent.daemon.cluster.ClusterView.ForeignCluster;
+import io.etcdagent.daemon.cluster.ClusterView.ClusterMismatch;
 import io.etcdagent.daemon.cluster.HealthObservation;
 import io.etcdagent.daemon.cluster.OtherClusters;
 import io.etcdagent.daemon.cluster.TlsAdvice;
@@ -183,13 +183,13 @@ public final class StopGates {
             return untrusted.get();
         }
         MemberList list = cluster.members().orElseThrow();
-        if (cluster.local().isEmpty()) {
+        if (cluster.localId().isEmpty()) {
             return closed("The local member's id is not known: it has never answered this agent.", LOOK_AT_MEMBERS);
         }
         Optional<Member> local = cluster.localMember();
         if (local.isEmpty()) {
             return closed(
-                    "The local member " + cluster.local().get().hex() + " is not on the member list of cluster "
+                    "The local member " + cluster.localId().get().hex() + " is not on the member list of cluster "
                             + list.clusterId().hex() + ": " + labels(list.members()) + ".",
                     LOOK_AT_MEMBERS);
         }
@@ -223,14 +223,14 @@ public final class StopGates {
      * would make them worthless.
      */
     static Optional<Finding> untrustedList(ClusterView cluster, String unit, String remedy) {
-        if (cluster.foreign().isPresent()) {
-            ForeignCluster foreign = cluster.foreign().get();
+        if (cluster.clusterMismatch().isPresent()) {
+            ClusterMismatch foreign = cluster.clusterMismatch().get();
             return Optional.of(closed(foreign.describe(), foreign.remedy(unit)));
         }
         if (cluster.members().isEmpty()) {
             return Optional.of(closed("No member returned a member list, and none is cached.", remedy));
         }
-        return cluster.listStale()
+        return cluster.isListStale()
                 ? Optional.of(closed(
                         "The cluster has no quorum now; it last had one "
                                 + cluster.listAge().toSeconds() + " s ago.",
@@ -382,7 +382,7 @@ public final class StopGates {
      * behind would be needed for every write, and would serve every read late.
      */
     private static Finding caughtUp(OtherMembers others) {
-        long committed = others.seen().newestEntry();
+        long committed = others.seen().maxCommitIndex();
         List<String> behind = new ArrayList<>();
         for (Member member : others.voters()) {
             // 0 means that the field was not sent: etcd 3.3 does not report the applied index.

@@ -99,7 +99,7 @@ public final class AgentMetrics {
         page.put("etcd_agent_build_info", 1, version);
         HealthObservation seen = health.latest();
         page.put("etcd_agent_health_age_seconds", health.age(seen));
-        if (health.looked()) {
+        if (health.hasChecked()) {
             health(page, seen, report.get());
         } else {
             page.put("etcd_agent_health_stale", true);
@@ -147,14 +147,14 @@ public final class AgentMetrics {
     /** Only the members on the last member list: a member that has left the cluster is no longer reported. */
     private static void members(PrometheusText page, MemberList list, ClusterView cluster) {
         String clusterId = list.clusterId().hex();
-        cluster.local()
+        cluster.localId()
                 .ifPresent(local -> page.put("etcd_agent_node_info", 1, clusterId, name(cluster, local), local.hex()));
         int voters = list.voters().size();
         page.put("etcd_agent_cluster_members", voters, "voter");
         page.put("etcd_agent_cluster_members", list.members().size() - voters, "learner");
         page.put("etcd_agent_cluster_quorum_members", list.quorum());
         page.put("etcd_agent_member_list_age_seconds", cluster.listAge());
-        Map<Member, MemberStatus> answers = cluster.answers();
+        Map<Member, MemberStatus> answers = cluster.statusByMember();
         double committed = answers.values().stream()
                 .mapToDouble(status -> unsigned(status.raftIndex()))
                 .max()
@@ -184,7 +184,7 @@ public final class AgentMetrics {
     }
 
     private static String name(ClusterView cluster, MemberId member) {
-        return cluster.of(member).map(seen -> seen.member().name()).orElse("");
+        return cluster.observation(member).map(seen -> seen.member().name()).orElse("");
     }
 
     /** etcd's numbers are unsigned. */

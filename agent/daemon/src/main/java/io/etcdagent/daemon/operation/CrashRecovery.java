@@ -302,10 +302,10 @@ final class CrashRecovery {
         if (replacement.kind() == OperationKind.REBUILD) {
             return replacement.startBegan() ? obstacleToRebuild(replacement) : Optional.empty();
         }
-        deps.repairs().clusters().follow();
+        deps.repairs().clusters().followRebuiltCluster();
         // The quorum may be lost for good. Then only a rebuild helps, and it must be accepted.
         ClusterView cluster = deps.cluster();
-        return cluster.listStale()
+        return cluster.isListStale()
                 ? Optional.of(new PendingWork.NotBack("recovery " + replacement.operation()
                         + " waits for a quorum; if that is lost for good, see: etcd-agentctl rebuild --dry-run; for its"
                         + " --backup there is a snapshot from before the recovery: "

@@ -44,12 +44,12 @@ final class DataComparison {
      * asked only if there is no other.
      */
     static Outcome of(MemberId member, ClusterView cluster, EtcdConnections connections) {
-        Optional<MemberObservation> own = cluster.of(member).filter(MemberObservation::healthy);
+        Optional<MemberObservation> own = cluster.observation(member).filter(MemberObservation::isHealthy);
         Optional<MemberObservation> other = cluster.observations().stream()
                 .filter(seen -> !seen.member().id().equals(member)
                         && !seen.member().learner()
                         && cluster.isHealthy(seen.member()))
-                .min(Comparator.comparing(MemberObservation::leads));
+                .min(Comparator.comparing(MemberObservation::isLeader));
         if (own.isEmpty() || other.isEmpty()) {
             return new Outcome.Unknown("not all members answer");
         }

@@ -4,7 +4,7 @@ import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.HealthObservation;
 import io.etcdagent.daemon.cluster.OtherClusters;
 import io.etcdagent.daemon.cluster.RollbackDetector.HighWater;
-import io.etcdagent.daemon.cluster.UnitHistory.Boot;
+import io.etcdagent.daemon.cluster.UnitHistory.BootIdSource;
 import io.etcdagent.daemon.coordination.DisruptionRecord;
 import io.etcdagent.daemon.coordination.RestartLock;
 import io.etcdagent.daemon.etcd.ClusterId;
@@ -44,7 +44,7 @@ public record Dependencies(
         EtcdUnit unit,
         Supplier<PreflightReport> preflight,
         Hooks steps,
-        Boot boot,
+        BootIdSource boot,
         Supplier<HealthObservation> freshLook,
         RestartLock lock,
         DisruptionRecord record,

@@ -188,7 +188,8 @@ public record GateCheck(Dependencies deps) {
      */
     List<GateView> beforeJoining(OperationRequest request, ClusterView rebuilt, FailureCause cause) {
         HealthObservation local = deps.freshLook().get();
-        HealthObservation observation = new HealthObservation(rebuilt, local.unit(), local.unitFailure(), local.at());
+        HealthObservation observation =
+                new HealthObservation(rebuilt, local.unit(), local.unitFailure(), local.observedAt());
         if (local.unit().filter(unit -> !unit.isDown()).isPresent()) {
             return List.of(
                     RecoverGates.stillInOldCluster(deps.unit().manualCommands().unit()));

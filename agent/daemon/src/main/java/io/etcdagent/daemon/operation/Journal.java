@@ -1,6 +1,6 @@
 package io.etcdagent.daemon.operation;
 
-import io.etcdagent.daemon.cluster.UnitHistory.OwnOperation;
+import io.etcdagent.daemon.cluster.UnitHistory.LastOperation;
 import io.etcdagent.daemon.coordination.CoordinationException;
 import io.etcdagent.daemon.coordination.VersionedJson;
 import io.etcdagent.daemon.preflight.PreflightFinding.Kind;
@@ -23,9 +23,9 @@ public interface Journal {
     Optional<JournalEntry> read() throws JournalException;
 
     /** What this agent did to etcd last; empty if that cannot be read. */
-    default Optional<OwnOperation> lastOperation() {
+    default Optional<LastOperation> lastOperation() {
         try {
-            return read().map(last -> new OwnOperation(
+            return read().map(last -> new LastOperation(
                     last.operation(),
                     last.kind(),
                     last.state(),
@@ -39,7 +39,7 @@ public interface Journal {
 
     /** The report without the findings that a running recovery or rebuild has caused deliberately. */
     default PreflightReport excuse(PreflightReport report) {
-        Optional<OwnOperation> last = report.findings().isEmpty() ? Optional.empty() : lastOperation();
+        Optional<LastOperation> last = report.findings().isEmpty() ? Optional.empty() : lastOperation();
         if (last.isEmpty()
                 || last.get().state() != OperationState.RUNNING
                 || !last.get().kind().replacesMember(last.get().phase())) {

@@ -70,7 +70,7 @@ public record JournalEntry(
                     .flatMap(list -> list.members().stream())
                     .map(member -> member.id().hex())
                     .toList();
-            return new Baseline(unitDown, ids, Math.max(commitIndex, cluster.newestEntry()));
+            return new Baseline(unitDown, ids, Math.max(commitIndex, cluster.maxCommitIndex()));
         }
     }
 

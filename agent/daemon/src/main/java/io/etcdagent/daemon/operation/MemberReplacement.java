@@ -468,7 +468,7 @@ final class MemberReplacement {
         while (true) {
             ClusterView cluster = deps.cluster();
             Optional<ConfiguredMember> configured = deps.configured().get();
-            if (configured.isPresent() && cluster.members().isPresent() && !cluster.listStale()) {
+            if (configured.isPresent() && cluster.members().isPresent() && !cluster.isListStale()) {
                 return new Situation(configured.get(), cluster);
             }
             if (deadline.passed()) {
@@ -524,7 +524,7 @@ final class MemberReplacement {
             if (own.isEmpty()) {
                 return new Look(false, more, "it does not answer yet" + data);
             }
-            goal = goal.or(cluster::leaderCommit);
+            goal = goal.or(cluster::leaderCommitIndex);
             more |= own.get().raftAppliedIndex() > applied;
             applied = own.get().raftAppliedIndex();
             return new Look(

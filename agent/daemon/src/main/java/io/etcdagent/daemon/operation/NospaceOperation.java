@@ -137,7 +137,7 @@ final class NospaceOperation extends Operation {
     private static List<MemberObservation> inOrder(ClusterView cluster) {
         return cluster.observations().stream()
                 .filter(seen -> !seen.member().learner())
-                .sorted(Comparator.comparing(MemberObservation::leads)
+                .sorted(Comparator.comparing(MemberObservation::isLeader)
                         .thenComparing(seen -> seen.member().id()))
                 .toList();
     }
@@ -185,7 +185,7 @@ final class NospaceOperation extends Operation {
 
     private GateView diskSpace(MemberObservation member, ClusterView cluster) {
         MemberId id = member.member().id();
-        boolean isLocal = cluster.local().equals(Optional.of(id));
+        boolean isLocal = cluster.localId().equals(Optional.of(id));
         return DiskSpaceGate.underAlarm(
                 member,
                 isLocal,
@@ -267,7 +267,8 @@ final class NospaceOperation extends Operation {
             awaitCompacted(member);
             // That can take minutes, and another member may have failed meanwhile.
             ClusterView cluster = lookBetween(done);
-            MemberObservation compactedMember = cluster.of(seen.member().id())
+            MemberObservation compactedMember = cluster.observation(
+                            seen.member().id())
                     .orElseThrow(
                             () -> OperationAbortedException.incomplete(label + " has left the cluster; try again"));
             GateView diskSpace = diskSpace(compactedMember, cluster);

@@ -517,7 +517,7 @@ public final class Operations implements AutoCloseable {
     /** Whether this is a recovery into a rebuilt cluster. Only the operation can check the gates there. */
     public boolean wouldJoinRebuiltCluster(OperationRequest request) {
         return request.kind() == OperationKind.RECOVER
-                && deps.repairs().clusters().rebuilt().isPresent();
+                && deps.repairs().clusters().findRebuiltCluster().isPresent();
     }
 
     /** Continues an interrupted recovery under its old ID, so that its followers see the rest of it. */

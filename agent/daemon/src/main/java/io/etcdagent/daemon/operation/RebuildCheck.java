@@ -94,7 +94,7 @@ public final class RebuildCheck {
     Evidence collect(Optional<BeforeStop> beforeStop, Optional<String> damage) {
         HealthObservation observation = deps.freshLook().get();
         ClusterView cluster = observation.cluster();
-        Map<URI, MemberList> otherClusters = deps.repairs().clusters().look();
+        Map<URI, MemberList> otherClusters = deps.repairs().clusters().scan();
         HighWater highWater = cluster.members()
                 .map(list -> deps.repairs().highWater().apply(list.clusterId()))
                 .orElse(HighWater.NONE);
@@ -110,7 +110,7 @@ public final class RebuildCheck {
 
         // Entries that changed no key leave the consistent index behind. A member's revision shows that there were any.
         long sourceIndex = source.index();
-        long clusterIndex = Math.max(Math.max(highWater.index(), cluster.newestEntry()), local.appliedIndex());
+        long clusterIndex = Math.max(Math.max(highWater.index(), cluster.maxCommitIndex()), local.appliedIndex());
         if (sameCluster && local.revision() == source.revision()) {
             sourceIndex = Math.max(sourceIndex, local.appliedIndex());
         }
@@ -137,7 +137,7 @@ public final class RebuildCheck {
         return new Evidence(
                 new Situation(
                         observation,
-                        otherClusters.isEmpty() ? Optional.empty() : Optional.of(OtherClusters.words(otherClusters)),
+                        otherClusters.isEmpty() ? Optional.empty() : Optional.of(OtherClusters.describe(otherClusters)),
                         peers,
                         new LocalState(local.aliveVoter(), positive(localRevision)),
                         source,
@@ -165,7 +165,7 @@ public final class RebuildCheck {
 
     private BeforeStop local(HealthObservation observation) {
         ClusterView cluster = observation.cluster();
-        Optional<MemberObservation> member = cluster.local().flatMap(cluster::of);
+        Optional<MemberObservation> member = cluster.localId().flatMap(cluster::observation);
         Optional<MemberStatus> status = member.flatMap(MemberObservation::status);
         return new BeforeStop(
                 member.map(local -> local.liveness() == Liveness.ALIVE
@@ -185,7 +185,7 @@ public final class RebuildCheck {
         }
         return cluster.observations().stream()
                 .filter(other ->
-                        !cluster.local().equals(Optional.of(other.member().id())))
+                        !cluster.localId().equals(Optional.of(other.member().id())))
                 .map(other -> new Peer(
                         other.member().label(),
                         !other.member().learner(),

@@ -257,7 +257,7 @@ final class RebuildOperation extends Operation {
                             + "; this agent keeps trying",
                     closed);
         }
-        Map<URI, MemberList> others = clusters.look();
+        Map<URI, MemberList> others = clusters.scan();
         Optional<Manifest> manifest = restored.readManifest();
         manifest.ifPresent(this::writeRebuildRecord);
         String outcome = describeOutcome(manifest);
@@ -279,7 +279,7 @@ final class RebuildOperation extends Operation {
                                                 deps.unit().manualCommands().unit()))
                         : OperationResult.of(
                                 OperationState.FAILED,
-                                outcome + " But there is another cluster, " + OtherClusters.words(others)
+                                outcome + " But there is another cluster, " + OtherClusters.describe(others)
                                         + ", and clients may write to both. Decide which one stays, stop etcd on all"
                                         + " hosts of the other, then let them join one at a time: "
                                         + OtherClusters.joinCommand(
@@ -327,7 +327,7 @@ final class RebuildOperation extends Operation {
                 member.linearizableRead(CALL);
                 MemberList members = member.members(CALL);
                 run.setMember(members.clusterId(), member.status(CALL).memberId());
-                clusters.belongTo(members);
+                clusters.moveTo(members);
                 return;
             } catch (EtcdException e) {
                 if (deadline.passed()) {

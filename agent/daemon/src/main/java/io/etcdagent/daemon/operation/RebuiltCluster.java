@@ -30,7 +30,7 @@ record RebuiltCluster(Dependencies deps, ClusterView cluster) {
      * the agent belongs to already, because it had lost its own state.
      */
     boolean excludesLocalNode() {
-        if (cluster.members().isEmpty() || cluster.listStale()) {
+        if (cluster.members().isEmpty() || cluster.isListStale()) {
             return false;
         }
         MemberList list = cluster.members().get();
@@ -100,7 +100,7 @@ record RebuiltCluster(Dependencies deps, ClusterView cluster) {
         String key = deps.repairs().rebuildKey();
         String clusterId = cluster.members().orElseThrow().clusterId().hex();
         for (MemberObservation member : cluster.observations()) {
-            if (!member.healthy() || member.member().learner()) {
+            if (!member.isHealthy() || member.member().learner()) {
                 continue;
             }
             try {

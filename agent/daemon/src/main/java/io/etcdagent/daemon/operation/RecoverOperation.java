@@ -93,7 +93,7 @@ final class RecoverOperation extends Operation {
             stop.leaveQueue();
             if (!result.unfinished()) {
                 // Otherwise crash recovery still has to remove the record from the rebuilt cluster.
-                previousCluster.ifPresent(deps.repairs().clusters()::belongTo);
+                previousCluster.ifPresent(deps.repairs().clusters()::moveTo);
             }
             return result;
         } finally {
@@ -110,7 +110,7 @@ final class RecoverOperation extends Operation {
      */
     private Optional<MemberList> followRebuiltCluster() throws OperationAbortedException {
         OtherClusters clusters = deps.repairs().clusters();
-        Optional<MemberList> rebuilt = clusters.rebuilt();
+        Optional<MemberList> rebuilt = clusters.findRebuiltCluster();
         if (rebuilt.isEmpty()) {
             return Optional.empty();
         }
@@ -123,7 +123,7 @@ final class RecoverOperation extends Operation {
         Optional<MemberList> previous = deps.cluster().members();
         run.failureCause(() -> cause);
         run.say("joining cluster " + rebuilt.get().clusterId().hex());
-        clusters.belongTo(rebuilt.get());
+        clusters.moveTo(rebuilt.get());
         deps.repairs().configuredNode().get().ifPresent(node -> run.setMember(node.cluster(), node.member()));
         return previous;
     }
@@ -134,7 +134,7 @@ final class RecoverOperation extends Operation {
         ClusterView cluster = deps.cluster();
         MemberObservation source = cluster.observations().stream()
                 .filter(seen -> !seen.member().learner() && cluster.isHealthy(seen.member()))
-                .min(Comparator.comparing(MemberObservation::leads))
+                .min(Comparator.comparing(MemberObservation::isLeader))
                 .orElseThrow(() -> OperationAbortedException.failed(
                         "there is no healthy member to take a snapshot from; nothing was changed"));
         String label = source.member().label();
@@ -222,7 +222,7 @@ final class RecoverOperation extends Operation {
      */
     private Optional<OperationResult> obstacleToRemoval() {
         ClusterView cluster = deps.cluster();
-        if (cluster.members().isEmpty() || cluster.listStale()) {
+        if (cluster.members().isEmpty() || cluster.isListStale()) {
             // Without a confirmed member list, the member might seem to be removed already.
             return Optional.of(OperationResult.unfinished(
                     "the removal waits for a member list that a quorum confirms; this agent keeps trying", List.of()));
@@ -324,7 +324,7 @@ final class RecoverOperation extends Operation {
     @Override
     OperationResult dryRun() {
         run.events().enter(Phase.CHECK, "checking the gates for a dry run");
-        Optional<MemberList> rebuilt = deps.repairs().clusters().rebuilt();
+        Optional<MemberList> rebuilt = deps.repairs().clusters().findRebuiltCluster();
         List<GateView> gates;
         ClusterView cluster;
         if (rebuilt.isPresent()) {

@@ -47,13 +47,13 @@ public record RollbackAcceptance(Dependencies deps, RollbackDetector detector, R
 
     /** Checks, records and applies the decision. A repeated request does no harm. */
     public AcceptedRollback accept(String requestedBy, String reason, boolean force) throws RequestRefused {
-        deps.repairs().clusters().look();
+        deps.repairs().clusters().scan();
         // The first check after a restart of etcd only learns which cluster answers at each address.
         deps.cluster();
         ClusterView cluster = deps.cluster();
         MemberList restored =
                 restoredCluster(cluster, force, deps.unit().manualCommands().unit());
-        boolean hasNewId = cluster.foreign().isPresent();
+        boolean hasNewId = cluster.clusterMismatch().isPresent();
         try {
             Map<Member, EtcdConnection> serving = servingVoters(restored, cluster);
             if (serving.size() < restored.quorum()) {
@@ -75,7 +75,7 @@ public record RollbackAcceptance(Dependencies deps, RollbackDetector detector, R
                     reason);
             etcd.commit(Transaction.begin().put(detector.acceptanceKey(), VersionedJson.write(acceptance)), TIMEOUT);
             if (hasNewId) {
-                deps.repairs().clusters().belongTo(restored);
+                deps.repairs().clusters().moveTo(restored);
             }
             detector.apply(acceptance);
             return new AcceptedRollback(
@@ -99,8 +99,8 @@ public record RollbackAcceptance(Dependencies deps, RollbackDetector detector, R
             throw refused(conflict.get().cause() + " " + conflict.get().remedy());
         }
         if (replacement.isEmpty()) {
-            if (cluster.foreign().isPresent()
-                    || cluster.listStale()
+            if (cluster.clusterMismatch().isPresent()
+                    || cluster.isListStale()
                     || cluster.servingVoters().isEmpty()) {
                 throw notReady("the restored cluster has no quorum");
             }
@@ -133,9 +133,9 @@ public record RollbackAcceptance(Dependencies deps, RollbackDetector detector, R
         Map<Member, EtcdConnection> serving = new LinkedHashMap<>();
         for (Member member : restored.voters()) {
             List<URI> urls = new ArrayList<>();
-            boolean isLocal = cluster.foreign()
-                    .map(ClusterView.ForeignCluster::member)
-                    .or(cluster::local)
+            boolean isLocal = cluster.clusterMismatch()
+                    .map(ClusterView.ClusterMismatch::member)
+                    .or(cluster::localId)
                     .equals(Optional.of(member.id()));
             if (isLocal) {
                 urls.add(deps.localEndpoint());

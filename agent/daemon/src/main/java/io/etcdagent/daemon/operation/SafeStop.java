@@ -149,8 +149,9 @@ final class SafeStop {
         ClusterView cluster = deps.cluster();
         run.recordBaseline(cluster);
         LocalNode node = run.node();
-        boolean leads =
-                cluster.of(node.member()).filter(MemberObservation::leads).isPresent();
+        boolean leads = cluster.observation(node.member())
+                .filter(MemberObservation::isLeader)
+                .isPresent();
         if (!leads) {
             run.say(node.label() + " is not the leader; nothing to hand over");
             return;
@@ -176,7 +177,7 @@ final class SafeStop {
     static Optional<MemberObservation> newLeader(ClusterView cluster, MemberId stopped) {
         return cluster.observations().stream()
                 .filter(other -> !other.member().id().equals(stopped))
-                .filter(other -> !other.member().learner() && other.healthy())
+                .filter(other -> !other.member().learner() && other.isHealthy())
                 .max(Comparator.comparingLong(other ->
                         other.status().map(MemberStatus::raftAppliedIndex).orElse(0L)));
     }

@@ -146,7 +146,7 @@ final class DataCheck {
     private static boolean isAddedToJoin(EtcdSettings settings, ClusterView cluster) {
         List<URI> urls = settings.urls("initial-advertise-peer-urls").value();
         return settings.get("initial-cluster-state").orElseThrow().value().equals("existing")
-                && !cluster.listStale()
+                && !cluster.isListStale()
                 && members(cluster)
                         .anyMatch(member ->
                                 !member.started() && member.peerUrls().stream().anyMatch(urls::contains));
@@ -183,7 +183,7 @@ final class DataCheck {
         }
         String stop = next.running().isPresent() ? "etcd-agentctl stop && " : "";
         return "If this member's data is lost, run: "
-                + (cluster.listStale() ? "etcd-agentctl diagnose" : stop + "etcd-agentctl recover");
+                + (cluster.isListStale() ? "etcd-agentctl diagnose" : stop + "etcd-agentctl recover");
     }
 
     private static String moveAdvice() {
@@ -212,7 +212,7 @@ final class DataCheck {
         boolean isOtherMember = cluster.find(memberId)
                         .filter(owner -> owner.peerUrls().stream().noneMatch(urls::contains))
                         .isPresent()
-                && cluster.local().filter(local -> !local.equals(memberId)).isPresent();
+                && cluster.localId().filter(local -> !local.equals(memberId)).isPresent();
         return isOtherMember
                 ? List.of(new PreflightFinding(
                         Kind.WRONG_DATA,

@@ -80,7 +80,7 @@ public final class PreflightMonitor implements AutoCloseable {
     static CheckView view(PreflightReport report, ClusterView cluster) {
         List<PreflightFinding> blockers = report.restartBlockers();
         // A member that serves from deleted files looks healthy, but what it acknowledges is on no disk.
-        boolean servesWithoutData = cluster.local().flatMap(cluster::status).isPresent()
+        boolean servesWithoutData = cluster.localId().flatMap(cluster::status).isPresent()
                 && blockers.stream().anyMatch(finding -> finding.kind() == PreflightFinding.Kind.NO_DATA);
         CheckState state = servesWithoutData ? CheckState.CRITICAL : CheckState.WARNING;
         return new CheckView(

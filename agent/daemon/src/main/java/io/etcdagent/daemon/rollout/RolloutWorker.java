@@ -1,6 +1,6 @@
 package io.etcdagent.daemon.rollout;
 
-import io.etcdagent.daemon.cluster.UnitHistory.OwnOperation;
+import io.etcdagent.daemon.cluster.UnitHistory.LastOperation;
 import io.etcdagent.daemon.coordination.AgentRegistry;
 import io.etcdagent.daemon.coordination.CoordinationException;
 import io.etcdagent.daemon.diagnosis.EtcdLog;
@@ -375,11 +375,11 @@ final class RolloutWorker {
      */
     private void settleInterruptedTurn(Rollout seen, RolloutMemberView own) throws CoordinationException {
         Optional<String> before = Optional.ofNullable(seen.run());
-        Optional<OwnOperation> restart = deps.journal()
+        Optional<LastOperation> restart = deps.journal()
                 .lastOperation()
                 .filter(last -> seen.view().kind() == RolloutKind.RESTART
                         && last.kind() == OperationKind.RESTART
-                        && last.stopped(before));
+                        && last.hasStopped(before));
         String step = seen.view().hook();
         // Without a journal it is unknown whether the step ran. It is not repeated, because a host that loses its
         // journal at each boot would reboot forever.

@@ -50,15 +50,15 @@ class DiskSpaceReportsIT {
     void aDiskThatFillsUnderTheAlarmWithdrawsItsReport(@TempDir Path state) throws Exception {
         try (LocalCluster cluster = LocalCluster.plain(1);
                 TestConnections connections = TestConnections.plain();
-                TestObserver observer = TestObserver.beside(cluster.createMember(0), state);
+                TestObserver observer = TestObserver.member(cluster.createMember(0), state);
                 RawStubs stubs = new RawStubs(cluster.createMember(0).clientUrl())) {
             EtcdConnection member = connections.to(cluster.createMember(0));
             ClusterView view = Await.until(
                     "it responds",
                     TIMEOUT,
                     observer::observe,
-                    found -> !found.answers().isEmpty());
-            MemberId id = view.local().orElseThrow();
+                    found -> !found.statusByMember().isEmpty());
+            MemberId id = view.localId().orElseThrow();
             LeaseId lease = member.grantLease(Duration.ofMinutes(10), TIMEOUT);
             AtomicLong free = new AtomicLong(16L << 30);
             DiskSpaceReports reports = new DiskSpaceReports(

@@ -30,21 +30,22 @@ import org.junit.jupiter.api.io.TempDir;
 @ExtendWith(BreakableMembers.class)
 class ClusterProbeIT {
 
-    private static final Duration SOON = Duration.ofSeconds(30);
-    private static final Set<String> ALL = Set.of("etcd1", "etcd2", "etcd3");
+    private static final Duration TIMEOUT = Duration.ofSeconds(30);
+    private static final Set<String> ALL_MEMBERS = Set.of("etcd1", "etcd2", "etcd3");
 
     @TempDir
-    Path state;
+    Path stateDirectory;
 
     @Test
-    void aHealthyClusterIsSeenWholeAtTheFirstLook(LocalCluster cluster) throws Exception {
-        ClusterView seen = healthyAtFirst(() -> TestObserver.beside(cluster.createMember(0), anew()));
+    void observe_healthyCluster_reportsAllMembersOnFirstProbe(LocalCluster cluster) throws Exception {
+        ClusterView view =
+                awaitHealthyFirstProbe(() -> TestObserver.member(cluster.createMember(0), newStateDirectory()));
 
-        assertHealthy(cluster, seen);
-        assertEquals(Duration.ZERO, seen.listAge());
-        try (TestObserver observer = TestObserver.beside(cluster.createMember(0), anew())) {
-            observer.observeWhole(SOON);
-            assertEquals(Duration.ZERO, observer.observeWhole(SOON).listAge(), "at the next look, too");
+        assertHealthy(cluster, view);
+        assertEquals(Duration.ZERO, view.listAge());
+        try (TestObserver observer = TestObserver.member(cluster.createMember(0), newStateDirectory())) {
+            observer.awaitConfirmedView(TIMEOUT);
+            assertEquals(Duration.ZERO, observer.awaitConfirmedView(TIMEOUT).listAge(), "at the next look, too");
         }
     }
 
@@ -52,95 +53,96 @@ class ClusterProbeIT {
      * What an agent sees at its first check. If an election or a stalled member disturbs that check, another agent
      * tries.
      */
-    private static ClusterView healthyAtFirst(Callable<TestObserver> agent) {
+    private static ClusterView awaitHealthyFirstProbe(Callable<TestObserver> observerFactory) {
         return Await.until(
                 "the cluster is healthy",
-                SOON,
+                TIMEOUT,
                 () -> {
-                    try (TestObserver observer = agent.call()) {
+                    try (TestObserver observer = observerFactory.call()) {
                         return observer.observe();
                     }
                 },
-                seen -> TestObserver.report(seen).cluster().verdict() == Verdict.HEALTHY);
+                view -> TestObserver.report(view).cluster().verdict() == Verdict.HEALTHY);
     }
 
-    private Path anew() throws IOException {
-        return Files.createTempDirectory(state, "agent");
+    private Path newStateDirectory() throws IOException {
+        return Files.createTempDirectory(stateDirectory, "agent");
     }
 
     @Test
-    void aRoutineLookAsksAMemberOnceWhileAllIsWellAndStillSeesThatOneIsGone(LocalCluster cluster) throws Exception {
-        EtcdProcess asked = cluster.followers().get(0);
+    void observeRoutine_healthy_makesOneCallAndDetectsFailure(LocalCluster cluster) throws Exception {
+        EtcdProcess follower = cluster.followers().get(0);
         EtcdProcess victim = cluster.followers().get(1);
-        try (TestObserver observer = TestObserver.beside(cluster.leader(), state)) {
-            observer.observeWhole(SOON);
-            Await.until("a look with one call", SOON, () -> callsOfARoutineLook(observer, asked), calls -> calls == 1);
+        try (TestObserver observer = TestObserver.member(cluster.leader(), stateDirectory)) {
+            observer.awaitConfirmedView(TIMEOUT);
+            Await.until(
+                    "a look with one call", TIMEOUT, () -> countRoutineCalls(observer, follower), calls -> calls == 1);
 
             victim.kill();
 
             Await.until(
                     "it is missed",
-                    SOON,
-                    () -> verdict(TestObserver.report(observer.probe().routine()), victim),
+                    TIMEOUT,
+                    () -> verdict(TestObserver.report(observer.probe().observeRoutine()), victim),
                     MemberVerdict.UNREACHABLE::equals);
         }
     }
 
-    private static double callsOfARoutineLook(TestObserver observer, EtcdProcess member) throws Exception {
+    private static double countRoutineCalls(TestObserver observer, EtcdProcess member) throws Exception {
         double before = member.metric("grpc_server_handled_total", "");
-        observer.probe().routine();
+        observer.probe().observeRoutine();
         return member.metric("grpc_server_handled_total", "") - before;
     }
 
     /** There are two things wrong while an election is held, or while another member stalls. */
-    private static ClusterView withOneReason(Callable<ClusterView> look) {
+    private static ClusterView awaitSingleReason(Callable<ClusterView> probe) {
         return Await.until(
                 "one thing is wrong",
-                SOON,
-                look,
-                seen -> TestObserver.report(seen).cluster().reasons().size() == 1);
+                TIMEOUT,
+                probe,
+                view -> TestObserver.report(view).cluster().reasons().size() == 1);
     }
 
     @Test
-    void withoutQuorumAllMembersAreStillListedWithinTheBudgetAndMarkedStale(LocalCluster cluster) throws Exception {
-        try (TestObserver observer = TestObserver.beside(cluster.createMember(0), state)) {
-            observer.observeWhole(SOON);
+    void observe_noQuorum_listsAllMembersAsStaleInTime(LocalCluster cluster) throws Exception {
+        try (TestObserver observer = TestObserver.member(cluster.createMember(0), stateDirectory)) {
+            observer.awaitConfirmedView(TIMEOUT);
             cluster.createMember(1).kill();
             cluster.createMember(2).kill();
 
             // A leader that has lost its followers may consider them connected for another moment.
-            ClusterView seen = Await.until(
+            ClusterView view = Await.until(
                     "no voter reads",
-                    SOON,
-                    () -> observeWithinBudget(observer),
-                    looked -> TestObserver.report(looked).cluster().verdict() == Verdict.UNAVAILABLE);
+                    TIMEOUT,
+                    () -> observeWithinTimeout(observer),
+                    candidate -> TestObserver.report(candidate).cluster().verdict() == Verdict.UNAVAILABLE);
 
-            HealthReport report = TestObserver.report(seen);
-            assertEquals(ALL, names(seen));
-            assertTrue(seen.listStale());
+            HealthReport report = TestObserver.report(view);
+            assertEquals(ALL_MEMBERS, names(view));
+            assertTrue(view.isListStale());
             assertFalse(report.node().stale());
             assertEquals(MemberVerdict.UNHEALTHY, verdict(report, cluster.createMember(0)));
             assertEquals(MemberVerdict.UNREACHABLE, verdict(report, cluster.createMember(1)));
             assertEquals(MemberVerdict.UNREACHABLE, verdict(report, cluster.createMember(2)));
-            assertTrue(seen.alarmsFailure().isPresent());
+            assertTrue(view.alarmsFailure().isPresent());
         }
     }
 
     @Test
-    void aHungMemberIsToldWithinTheBudgetAndHidesNobodyNotEvenFromItsOwnAgent(LocalCluster cluster) throws Exception {
+    void observe_hungMember_reportsOtherMembersInTime(LocalCluster cluster) throws Exception {
         EtcdProcess hung = cluster.followers().get(0);
-        try (TestObserver own = TestObserver.beside(hung, anew());
-                TestObserver other = TestObserver.beside(cluster.leader(), anew())) {
-            MemberId id = own.observeWhole(SOON).local().orElseThrow();
-            other.observeWhole(SOON);
+        try (TestObserver localObserver = TestObserver.member(hung, newStateDirectory());
+                TestObserver remoteObserver = TestObserver.member(cluster.leader(), newStateDirectory())) {
+            MemberId id = localObserver.awaitConfirmedView(TIMEOUT).localId().orElseThrow();
+            remoteObserver.awaitConfirmedView(TIMEOUT);
             hung.pause();
 
-            for (TestObserver observer : List.of(own, other)) {
-                ClusterView seen = withOneReason(() -> observeWithinBudget(observer));
+            for (TestObserver observer : List.of(localObserver, remoteObserver)) {
+                ClusterView view = awaitSingleReason(() -> observeWithinTimeout(observer));
 
-                assertFalse(seen.listStale());
-                assertEquals(ALL, names(seen));
-                HealthReport report = TestObserver.report(seen);
+                assertFalse(view.isListStale());
+                assertEquals(ALL_MEMBERS, names(view));
+                HealthReport report = TestObserver.report(view);
                 assertEquals(Verdict.DEGRADED, report.cluster().verdict());
                 assertEquals(MemberVerdict.UNREACHABLE, verdict(report, hung));
                 assertEquals(
@@ -149,58 +151,58 @@ class ClusterProbeIT {
                                 .filter(member -> member.verdict() == MemberVerdict.HEALTHY)
                                 .count());
             }
-            assertEquals(Optional.of(id), own.observe().local());
+            assertEquals(Optional.of(id), localObserver.observe().localId());
         }
     }
 
     @Test
-    void anAgentThatStartsBesideADeadMemberKnowsWhomToAskIfItEverSawThatMember(LocalCluster cluster) throws Exception {
+    void observe_localMemberDeadAtStartup_usesCachedMemberList(LocalCluster cluster) throws Exception {
         EtcdProcess local = cluster.followers().get(0);
         MemberId id;
-        try (TestObserver before = TestObserver.beside(local, state)) {
-            id = before.observeWhole(SOON).local().orElseThrow();
+        try (TestObserver firstAgent = TestObserver.member(local, stateDirectory)) {
+            id = firstAgent.awaitConfirmedView(TIMEOUT).localId().orElseThrow();
         }
         local.kill();
-        cluster.awaitHealthy(SOON);
+        cluster.awaitHealthy(TIMEOUT);
 
-        try (TestObserver after = TestObserver.beside(local, state)) {
-            ClusterView seen = withOneReason(after::observe);
+        try (TestObserver restartedAgent = TestObserver.member(local, stateDirectory)) {
+            ClusterView view = awaitSingleReason(restartedAgent::observe);
 
-            assertEquals(Optional.of(id), seen.local());
-            assertEquals(ALL, names(seen));
-            assertFalse(seen.listStale());
-            assertEquals(Verdict.DEGRADED, TestObserver.report(seen).cluster().verdict());
+            assertEquals(Optional.of(id), view.localId());
+            assertEquals(ALL_MEMBERS, names(view));
+            assertFalse(view.isListStale());
+            assertEquals(Verdict.DEGRADED, TestObserver.report(view).cluster().verdict());
         }
 
-        try (TestObserver never = TestObserver.beside(local, anew())) {
-            ClusterView seen = never.observe();
-            assertEquals(Optional.empty(), seen.members());
-            assertEquals(Optional.empty(), seen.local());
+        try (TestObserver newAgent = TestObserver.member(local, newStateDirectory())) {
+            ClusterView view = newAgent.observe();
+            assertEquals(Optional.empty(), view.members());
+            assertEquals(Optional.empty(), view.localId());
         }
     }
 
-    private static void assertHealthy(LocalCluster cluster, ClusterView seen) {
-        HealthReport report = TestObserver.report(seen);
+    private static void assertHealthy(LocalCluster cluster, ClusterView view) {
+        HealthReport report = TestObserver.report(view);
         assertEquals(List.of(), report.cluster().reasons());
         assertEquals(Verdict.HEALTHY, report.cluster().verdict());
-        assertEquals(ALL, names(seen));
-        assertFalse(seen.listStale());
-        assertEquals(Optional.of(new MemberId(cluster.createMember(0).id())), seen.local());
-        assertEquals(Optional.empty(), seen.alarmsFailure());
+        assertEquals(ALL_MEMBERS, names(view));
+        assertFalse(view.isListStale());
+        assertEquals(Optional.of(new MemberId(cluster.createMember(0).id())), view.localId());
+        assertEquals(Optional.empty(), view.alarmsFailure());
         assertEquals(1, report.members().stream().filter(MemberHealth::leader).count());
     }
 
-    private static ClusterView observeWithinBudget(TestObserver observer) throws InterruptedException {
-        long begin = System.nanoTime();
-        ClusterView seen = observer.observe();
-        Duration took = Duration.ofNanos(System.nanoTime() - begin);
+    private static ClusterView observeWithinTimeout(TestObserver observer) throws InterruptedException {
+        long startNanos = System.nanoTime();
+        ClusterView view = observer.observe();
+        Duration elapsed = Duration.ofNanos(System.nanoTime() - startNanos);
         // On top of the time limit: what a loaded machine needs to run all threads.
-        assertTrue(took.compareTo(ClusterProbe.WHOLE.plusSeconds(20)) < 0, "took " + took);
-        return seen;
+        assertTrue(elapsed.compareTo(ClusterProbe.PROBE_TIMEOUT.plusSeconds(20)) < 0, "took " + elapsed);
+        return view;
     }
 
-    private static Set<String> names(ClusterView seen) {
-        return seen.observations().stream()
+    private static Set<String> names(ClusterView view) {
+        return view.observations().stream()
                 .map(observation -> observation.member().name())
                 .collect(Collectors.toSet());
     }

@@ -15,19 +15,20 @@ class ClusterViewTest {
 
     /** A learner rejects what the lock and the record need. */
     @Test
-    void othersThatAreWellComeFirstTheLocalMemberLastAndLearnersNot() {
+    void endpointsOthersFirst_ordersByHealthAndOmitsLearners() {
         assertOrder(List.of(2, 3, 1), Seen.voter(1, 5), Seen.voter(2, 5), Seen.voter(3, 5));
         assertOrder(List.of(4, 2, 3, 1), Seen.voter(1, 5), Seen.silent(2), Seen.cutOff(3, 5), Seen.voter(4, 5));
         assertOrder(List.of(2, 1), Seen.voter(1, 5), Seen.voter(2, 5), Seen.learner(3, 5));
     }
 
-    private static void assertOrder(List<Integer> order, MemberObservation... seen) {
+    private static void assertOrder(List<Integer> order, MemberObservation... observations) {
         assertEquals(
-                order.stream().map(Seen::endpoint).toList(), Seen.by(1, seen).endpointsOthersFirst(LOCAL));
+                order.stream().map(Seen::endpoint).toList(),
+                Seen.by(1, observations).endpointsOthersFirst(LOCAL));
     }
 
     @Test
-    void anEndpointIsThereOnceAndTheLocalOneAlwaysIs() {
+    void endpointsOthersFirst_includesLocalEndpointOnce() {
         URI advertised = Seen.endpoint(2);
         assertEquals(
                 List.of(advertised),
@@ -37,14 +38,16 @@ class ClusterViewTest {
 
     /** A learner also answers without a quorum. */
     @Test
-    void aLearnerThatAnswersShowsNoQuorum() {
+    void servingVoters_excludesLearners() {
         assertServing(List.of(), Seen.cutOff(1, 5), Seen.silent(2), Seen.learner(3, 5));
         assertServing(List.of(1), Seen.voter(1, 5), Seen.silent(2), Seen.learner(3, 5));
     }
 
-    private static void assertServing(List<Integer> voters, MemberObservation... seen) {
+    private static void assertServing(List<Integer> voters, MemberObservation... observations) {
         assertEquals(
                 voters.stream().map(Seen::id).toList(),
-                Seen.by(3, seen).servingVoters().stream().map(Member::id).toList());
+                Seen.by(3, observations).servingVoters().stream()
+                        .map(Member::id)
+                        .toList());
     }
 }

@@ -2,7 +2,7 @@ package io.etcdagent.daemon.cluster;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
-import io.etcdagent.daemon.cluster.ClusterView.ForeignCluster;
+import io.etcdagent.daemon.cluster.ClusterView.ClusterMismatch;
 import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.testing.BreakableMembers;
 import io.etcdagent.daemon.testing.Stranger;
@@ -23,55 +23,57 @@ import org.junit.jupiter.api.io.TempDir;
 @ExtendWith(BreakableMembers.class)
 class ForeignClusterIT {
 
-    private static final Duration SOON = Duration.ofSeconds(30);
+    private static final Duration TIMEOUT = Duration.ofSeconds(30);
 
     @TempDir
-    Path state;
+    Path stateDirectory;
 
     @TempDir
-    Path elsewhere;
+    Path otherDirectory;
 
     @Test
-    void anEtcdThatCameUpWithOtherDataIsAStrangerUntilTheMemberIsBack(LocalCluster cluster) throws Exception {
-        try (TestObserver observer = TestObserver.beside(cluster.createMember(0), state)) {
-            ClusterView before = observer.observeWhole(SOON);
-            String remembered = members();
+    void observe_etcdStartedWithOtherData_reportsMismatchUntilFixed(LocalCluster cluster) throws Exception {
+        try (TestObserver observer = TestObserver.member(cluster.createMember(0), stateDirectory)) {
+            ClusterView before = observer.awaitConfirmedView(TIMEOUT);
+            String cachedMembers = readCacheFile();
             EtcdProcess local = cluster.createMember(0);
             local.stop();
-            try (Stranger stranger = Stranger.inPlaceOf(local, elsewhere)) {
-                ClusterView seen = Await.until(
+            try (Stranger impostor = Stranger.inPlaceOf(local, otherDirectory)) {
+                ClusterView view = Await.until(
                         "the others have a leader and the stranger answers",
-                        SOON,
+                        TIMEOUT,
                         observer::observe,
-                        looked -> !looked.listStale() && looked.foreign().isPresent());
+                        candidate -> !candidate.isListStale()
+                                && candidate.clusterMismatch().isPresent());
 
-                assertEquals(Optional.of(expected(before, stranger)), seen.foreign());
-                assertEquals(before.local(), seen.local());
-                assertEquals(before.members(), seen.members());
+                assertEquals(Optional.of(expectedMismatch(before, impostor)), view.clusterMismatch());
+                assertEquals(before.localId(), view.localId());
+                assertEquals(before.members(), view.members());
                 assertEquals(
-                        List.of("etcd1 (" + before.local().orElseThrow().hex() + ") is unreachable: member "
-                                + stranger.member().hex() + " of another cluster ("
-                                + stranger.cluster().hex() + ") responds at the local endpoint."),
-                        TestObserver.report(seen).cluster().reasons());
-                assertEquals(remembered, members());
+                        List.of("etcd1 (" + before.localId().orElseThrow().hex() + ") is unreachable: member "
+                                + impostor.member().hex() + " of another cluster ("
+                                + impostor.cluster().hex() + ") responds at the local endpoint."),
+                        TestObserver.report(view).cluster().reasons());
+                assertEquals(cachedMembers, readCacheFile());
             }
             local.start();
-            cluster.awaitHealthy(SOON);
-            ClusterView back = Await.until(
+            cluster.awaitHealthy(TIMEOUT);
+            ClusterView recovered = Await.until(
                     "the cluster is healthy",
-                    SOON,
+                    TIMEOUT,
                     observer::observe,
-                    looked -> TestObserver.report(looked).cluster().verdict() == Verdict.HEALTHY);
-            assertEquals(Optional.empty(), back.foreign());
+                    candidate -> TestObserver.report(candidate).cluster().verdict() == Verdict.HEALTHY);
+            assertEquals(Optional.empty(), recovered.clusterMismatch());
         }
     }
 
-    private ForeignCluster expected(ClusterView before, Stranger stranger) {
-        ClusterId own = before.members().orElseThrow().clusterId();
-        return new ForeignCluster(own, stranger.member(), stranger.cluster(), state.resolve("members.json"));
+    private ClusterMismatch expectedMismatch(ClusterView before, Stranger impostor) {
+        ClusterId clusterId = before.members().orElseThrow().clusterId();
+        return new ClusterMismatch(
+                clusterId, impostor.member(), impostor.cluster(), stateDirectory.resolve("members.json"));
     }
 
-    private String members() throws Exception {
-        return Files.readString(state.resolve("members.json"));
+    private String readCacheFile() throws Exception {
+        return Files.readString(stateDirectory.resolve("members.json"));
     }
 }

@@ -42,7 +42,7 @@ class HeadlineTest {
 
     @ParameterizedTest
     @MethodSource("lesserFindings")
-    void twoClustersOutrankEverything(SampleCluster sample) {
+    void headline_splitBrain_ranksFirst(SampleCluster sample) {
         ClusterView view = sample.lostWrites("Writes were lost.").cluster().withOtherClusters(STRAY);
 
         assertTrue(view.isSplit());
@@ -52,14 +52,14 @@ class HeadlineTest {
 
     @ParameterizedTest
     @MethodSource("lesserFindings")
-    void lostWritesComeNext(SampleCluster sample) {
+    void headline_lostWrites_ranksSecond(SampleCluster sample) {
         assertHeadline(
                 "Writes were lost.", sample.lostWrites("Writes were lost.").cluster());
     }
 
     @ParameterizedTest
     @MethodSource("lesserFindings")
-    void thenPeersThatAcceptNoNewConnection(SampleCluster sample) {
+    void headline_peerTlsFailure_ranksThird(SampleCluster sample) {
         ClusterView view = sample.cluster();
         view = view.withNewConnections(view.observations(), Map.of(member(3, "m3", false), TlsFailure.STALE_CA));
 
@@ -67,7 +67,7 @@ class HeadlineTest {
     }
 
     @Test
-    void aRemovedLocalMemberOutranksAHealthyCluster() {
+    void verdict_localMemberRemoved_isUnavailable() {
         HealthReport report =
                 TestObserver.report(SampleCluster.led(3, 2).removed(1).cluster());
 
@@ -76,7 +76,7 @@ class HeadlineTest {
     }
 
     @Test
-    void aLostQuorumIsNotAStuckAgent() {
+    void report_lostQuorum_isNotStale() {
         HealthReport report = TestObserver.report(SampleCluster.of(3)
                 .readFails(1)
                 .silent(2)
@@ -89,7 +89,7 @@ class HeadlineTest {
     }
 
     @Test
-    void aRestartIsNotAdvisedWhileTheHostsHaveDifferentAuthorities() {
+    void tlsAdvice_mixedCas_doesNotAdviseRestart() {
         ClusterView view = SampleCluster.of(3)
                 .tlsFails(1, TlsFailure.STALE_CA)
                 .tlsFails(2, TlsFailure.SERVER_UNTRUSTED)

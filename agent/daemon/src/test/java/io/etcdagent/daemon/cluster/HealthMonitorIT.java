@@ -7,7 +7,7 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.cluster.HealthMonitor.HealthCheckException;
-import io.etcdagent.daemon.cluster.HealthReporter.OtherReasons;
+import io.etcdagent.daemon.cluster.HealthReporter.AdditionalReasons;
 import io.etcdagent.daemon.testing.TestUnit;
 import io.etcdagent.daemon.time.SystemTime;
 import io.etcdagent.daemon.unit.BootId;
@@ -43,13 +43,13 @@ import org.junit.jupiter.api.io.TempDir;
 /** On a cluster with one member. */
 class HealthMonitorIT {
 
-    private static final Duration SOON = Duration.ofSeconds(30);
-    private static final Duration SELDOM = Duration.ofHours(1);
+    private static final Duration TIMEOUT = Duration.ofSeconds(30);
+    private static final Duration LONG_INTERVAL = Duration.ofHours(1);
 
     private static LocalCluster cluster;
 
     @TempDir
-    Path state;
+    Path stateDirectory;
 
     @BeforeAll
     static void startMember() {
@@ -62,168 +62,177 @@ class HealthMonitorIT {
     }
 
     @Test
-    void aFreshCheckShowsWhatChangedJustBeforeAndThatNobodyHereBroughtItAbout() throws Exception {
+    void refresh_etcdStoppedExternally_reportsExternalChange() throws Exception {
         EtcdProcess member = cluster.createMember(0);
-        try (TestObserver observer = TestObserver.beside(member, state);
-                HealthMonitor monitor = monitor(observer, unit(), SELDOM)) {
+        try (TestObserver observer = TestObserver.member(member, stateDirectory);
+                HealthMonitor monitor = monitor(observer, unit(), LONG_INTERVAL)) {
             monitor.start();
             Await.until(
                     "the node is healthy",
-                    SOON,
+                    TIMEOUT,
                     () -> {
-                        assertTrue(monitor.fresh(SOON).unit().orElseThrow().isActive());
-                        return monitor.report(OtherReasons.NONE).node().verdict();
+                        assertTrue(monitor.refresh(TIMEOUT).unit().orElseThrow().isActive());
+                        return monitor.report(AdditionalReasons.NONE).node().verdict();
                     },
                     Verdict.HEALTHY::equals);
-            assertNull(monitor.report(OtherReasons.NONE).node().externalChange());
+            assertNull(monitor.report(AdditionalReasons.NONE).node().externalChange());
 
             member.stop();
             assertEquals(
                     ActiveState.INACTIVE,
-                    monitor.fresh(SOON).unit().orElseThrow().activeState());
+                    monitor.refresh(TIMEOUT).unit().orElseThrow().activeState());
             assertEquals(
                     Verdict.UNAVAILABLE,
-                    monitor.report(OtherReasons.NONE).node().verdict());
+                    monitor.report(AdditionalReasons.NONE).node().verdict());
             assertEquals(
                     Verdict.UNAVAILABLE,
-                    monitor.report(OtherReasons.NONE).cluster().verdict());
-            ExternalChange told = Objects.requireNonNull(
-                    monitor.report(OtherReasons.NONE).node().externalChange());
-            assertEquals(ExternalChangeKind.STOPPED, told.kind());
+                    monitor.report(AdditionalReasons.NONE).cluster().verdict());
+            ExternalChange change = Objects.requireNonNull(
+                    monitor.report(AdditionalReasons.NONE).node().externalChange());
+            assertEquals(ExternalChangeKind.STOPPED, change.kind());
         } finally {
             if (!member.isRunning()) {
                 member.start();
-                cluster.awaitHealthy(SOON);
+                cluster.awaitHealthy(TIMEOUT);
             }
         }
     }
 
     /** Its result could be older than the request. */
     @Test
-    void aLookThatIsUnderWayIsNotFresh() throws Exception {
-        Semaphore begun = new Semaphore(0);
-        Semaphore goOn = new Semaphore(0);
-        AtomicInteger looks = new AtomicInteger();
-        EtcdUnit slow = new TestUnit(() -> {
-            int look = looks.incrementAndGet();
-            begun.release();
-            assertTrue(goOn.tryAcquire(SOON.toSeconds(), TimeUnit.SECONDS));
+    void refresh_checkInProgress_waitsForNextCheck() throws Exception {
+        Semaphore started = new Semaphore(0);
+        Semaphore proceed = new Semaphore(0);
+        AtomicInteger checkCount = new AtomicInteger();
+        EtcdUnit slowUnit = new TestUnit(() -> {
+            int checkNumber = checkCount.incrementAndGet();
+            started.release();
+            assertTrue(proceed.tryAcquire(TIMEOUT.toSeconds(), TimeUnit.SECONDS));
             return new UnitState(
-                    ActiveState.ACTIVE, "look " + look, Optional.of("run"), Optional.empty(), 0, "success", 0, 0);
+                    ActiveState.ACTIVE,
+                    "look " + checkNumber,
+                    Optional.of("run"),
+                    Optional.empty(),
+                    0,
+                    "success",
+                    0,
+                    0);
         });
-        ExecutorService asking = Executors.newSingleThreadExecutor();
-        try (TestObserver observer = TestObserver.beside(cluster.createMember(0), state);
-                HealthMonitor monitor = monitor(observer, slow, SELDOM)) {
+        ExecutorService executor = Executors.newSingleThreadExecutor();
+        try (TestObserver observer = TestObserver.member(cluster.createMember(0), stateDirectory);
+                HealthMonitor monitor = monitor(observer, slowUnit, LONG_INTERVAL)) {
             monitor.start();
-            assertTrue(begun.tryAcquire(SOON.toSeconds(), TimeUnit.SECONDS));
-            AtomicReference<Thread> waiting = new AtomicReference<>();
-            Future<HealthObservation> fresh = asking.submit(() -> {
-                waiting.set(Thread.currentThread());
-                return monitor.fresh(SOON);
+            assertTrue(started.tryAcquire(TIMEOUT.toSeconds(), TimeUnit.SECONDS));
+            AtomicReference<Thread> waiter = new AtomicReference<>();
+            Future<HealthObservation> result = executor.submit(() -> {
+                waiter.set(Thread.currentThread());
+                return monitor.refresh(TIMEOUT);
             });
             Await.until(
                     "it waits",
-                    SOON,
-                    () -> waiting.get() != null && waiting.get().getState() == Thread.State.TIMED_WAITING);
-            goOn.release(2);
+                    TIMEOUT,
+                    () -> waiter.get() != null && waiter.get().getState() == Thread.State.TIMED_WAITING);
+            proceed.release(2);
 
-            assertEquals("look 2", fresh.get().unit().orElseThrow().subState());
+            assertEquals("look 2", result.get().unit().orElseThrow().subState());
         } finally {
-            asking.shutdownNow();
+            executor.shutdownNow();
         }
     }
 
     @Test
-    void beforeTheFirstLookNothingIsHealthyAndWhoWaitsInVainIsToldWhy() throws Exception {
-        try (TestObserver observer = TestObserver.beside(cluster.createMember(0), state)) {
-            HealthMonitor monitor = monitor(observer, unit(), SELDOM);
+    void refresh_notStartedOrClosed_throwsWithReason() throws Exception {
+        try (TestObserver observer = TestObserver.member(cluster.createMember(0), stateDirectory)) {
+            HealthMonitor monitor = monitor(observer, unit(), LONG_INTERVAL);
             assertEquals(
                     Verdict.UNAVAILABLE,
-                    monitor.report(OtherReasons.NONE).node().verdict());
+                    monitor.report(AdditionalReasons.NONE).node().verdict());
             assertEquals(
                     Verdict.UNAVAILABLE,
-                    monitor.report(OtherReasons.NONE).cluster().verdict());
-            HealthCheckException late =
-                    assertThrows(HealthCheckException.class, () -> monitor.fresh(Duration.ofMillis(10)));
-            assertTrue(String.valueOf(late.getMessage()).contains("10 ms"), late.toString());
+                    monitor.report(AdditionalReasons.NONE).cluster().verdict());
+            HealthCheckException timeout =
+                    assertThrows(HealthCheckException.class, () -> monitor.refresh(Duration.ofMillis(10)));
+            assertTrue(String.valueOf(timeout.getMessage()).contains("10 ms"), timeout.toString());
 
             monitor.close();
 
-            HealthCheckException over = assertThrows(HealthCheckException.class, () -> monitor.fresh(SOON));
-            assertTrue(String.valueOf(over.getMessage()).contains("shutting down"), over.toString());
-            HealthObservation blind = monitor.freshOrBlind();
-            assertEquals(Optional.empty(), blind.unit());
-            assertEquals(Optional.empty(), blind.cluster().members());
+            HealthCheckException closed = assertThrows(HealthCheckException.class, () -> monitor.refresh(TIMEOUT));
+            assertTrue(String.valueOf(closed.getMessage()).contains("shutting down"), closed.toString());
+            HealthObservation observation = monitor.refreshOrUnknown();
+            assertEquals(Optional.empty(), observation.unit());
+            assertEquals(Optional.empty(), observation.cluster().members());
         }
     }
 
     @Test
-    void itLooksAgainByItselfAfterTheInterval() throws Exception {
-        try (TestObserver observer = TestObserver.beside(cluster.createMember(0), state);
+    void start_checksPeriodically() throws Exception {
+        try (TestObserver observer = TestObserver.member(cluster.createMember(0), stateDirectory);
                 HealthMonitor monitor = monitor(observer, unit(), Duration.ofMillis(10))) {
             monitor.start();
-            HealthObservation first = monitor.fresh(SOON);
+            HealthObservation first = monitor.refresh(TIMEOUT);
 
-            Await.until("a newer check", SOON, () -> !monitor.latest().equals(first));
+            Await.until("a newer check", TIMEOUT, () -> !monitor.latest().equals(first));
         }
     }
 
     @Test
-    void aSupervisorThatCannotBeAskedIsToldAndTheClusterIsStillSeen() throws Exception {
+    void refresh_unitUnreadable_stillReportsCluster() throws Exception {
         // A fake, because only a broken systemd fails like this.
-        EtcdUnit mute = new TestUnit(() -> {
+        EtcdUnit unreadableUnit = new TestUnit(() -> {
             throw new UnitException("systemctl did not answer within 5 s");
         });
-        try (TestObserver observer = TestObserver.beside(cluster.createMember(0), state);
-                HealthMonitor monitor = monitor(observer, mute, SELDOM)) {
+        try (TestObserver observer = TestObserver.member(cluster.createMember(0), stateDirectory);
+                HealthMonitor monitor = monitor(observer, unreadableUnit, LONG_INTERVAL)) {
             monitor.start();
             Await.until(
                     "the cluster is healthy",
-                    SOON,
+                    TIMEOUT,
                     () -> {
                         assertEquals(
                                 Optional.of("systemctl did not answer within 5 s"),
-                                monitor.fresh(SOON).unitFailure());
-                        return monitor.report(OtherReasons.NONE).cluster().verdict();
+                                monitor.refresh(TIMEOUT).unitFailure());
+                        return monitor.report(AdditionalReasons.NONE).cluster().verdict();
                     },
                     Verdict.HEALTHY::equals);
             assertEquals(
-                    Verdict.DEGRADED, monitor.report(OtherReasons.NONE).node().verdict());
+                    Verdict.DEGRADED,
+                    monitor.report(AdditionalReasons.NONE).node().verdict());
         }
     }
 
     @Test
-    void aDefectInOneLookIsToldAndDoesNotEndTheLooking() throws Exception {
+    void refresh_internalError_throwsAndKeepsChecking() throws Exception {
         AtomicBoolean broken = new AtomicBoolean(true);
         // A fake, because a defect that we knew how to provoke would be fixed.
-        EtcdUnit defective = new TestUnit(() -> {
+        EtcdUnit failingUnit = new TestUnit(() -> {
             if (broken.get()) {
                 throw new IllegalStateException("a defect");
             }
-            return running(cluster.createMember(0));
+            return unitState(cluster.createMember(0));
         });
-        try (TestObserver observer = TestObserver.beside(cluster.createMember(0), state);
-                HealthMonitor monitor = monitor(observer, defective, SELDOM)) {
+        try (TestObserver observer = TestObserver.member(cluster.createMember(0), stateDirectory);
+                HealthMonitor monitor = monitor(observer, failingUnit, LONG_INTERVAL)) {
             monitor.start();
-            HealthCheckException e = assertThrows(HealthCheckException.class, () -> monitor.fresh(SOON));
+            HealthCheckException e = assertThrows(HealthCheckException.class, () -> monitor.refresh(TIMEOUT));
             assertTrue(
                     Objects.requireNonNull(e.getMessage()).contains("failed with an internal error"), e.getMessage());
 
             broken.set(false);
-            assertTrue(monitor.fresh(SOON).unit().isPresent());
+            assertTrue(monitor.refresh(TIMEOUT).unit().isPresent());
         }
     }
 
     @Test
-    void closingEndsTheThreadEvenDuringALook() throws Exception {
+    void close_duringCheck_stopsThread() throws Exception {
         EtcdProcess member = cluster.createMember(0);
         member.pause();
-        try (TestObserver observer = TestObserver.beside(member, state)) {
+        try (TestObserver observer = TestObserver.member(member, stateDirectory)) {
             // Agents of other tests run in this process too.
-            Set<Thread> others = Thread.getAllStackTraces().keySet();
-            HealthMonitor monitor = monitor(observer, unit(), SELDOM);
+            Set<Thread> existingThreads = Thread.getAllStackTraces().keySet();
+            HealthMonitor monitor = monitor(observer, unit(), LONG_INTERVAL);
             monitor.start();
-            Thread thread = Await.until("the thread runs", SOON, () -> healthThread(others), Optional::isPresent)
+            Thread thread = Await.until(
+                            "the thread runs", TIMEOUT, () -> healthThread(existingThreads), Optional::isPresent)
                     .orElseThrow();
 
             monitor.close();
@@ -231,36 +240,36 @@ class HealthMonitorIT {
             assertFalse(thread.isAlive());
         } finally {
             member.resume();
-            cluster.awaitHealthy(SOON);
+            cluster.awaitHealthy(TIMEOUT);
         }
     }
 
     /** Each call runs another program, which is too much for a state that hardly ever changes. */
     @Test
-    void onlyWhoDecidesHasAUnitAskedWhoseProcessLives() throws Exception {
-        AtomicInteger asked = new AtomicInteger();
-        try (TestObserver observer = TestObserver.beside(cluster.createMember(0), state);
-                HealthMonitor monitor = monitor(observer, unit(asked), SELDOM)) {
+    void refreshForDisplay_processAlive_doesNotQueryUnit() throws Exception {
+        AtomicInteger queryCount = new AtomicInteger();
+        try (TestObserver observer = TestObserver.member(cluster.createMember(0), stateDirectory);
+                HealthMonitor monitor = monitor(observer, unit(queryCount), LONG_INTERVAL)) {
             monitor.start();
-            monitor.fresh(SOON);
-            int before = asked.get();
+            monitor.refresh(TIMEOUT);
+            int before = queryCount.get();
 
-            HealthObservation glance = monitor.freshGlance(SOON);
+            HealthObservation forDisplay = monitor.refreshForDisplay(TIMEOUT);
 
-            assertEquals(before, asked.get());
-            assertTrue(glance.unit().orElseThrow().isActive());
-            assertEquals(glance, monitor.latestFull());
+            assertEquals(before, queryCount.get());
+            assertTrue(forDisplay.unit().orElseThrow().isActive());
+            assertEquals(forDisplay, monitor.latestFull());
 
-            HealthObservation decisive = monitor.fresh(SOON);
+            HealthObservation forDecision = monitor.refresh(TIMEOUT);
 
-            assertEquals(before + 1, asked.get());
-            assertEquals(decisive, monitor.latestFull());
+            assertEquals(before + 1, queryCount.get());
+            assertEquals(forDecision, monitor.latestFull());
         }
     }
 
-    private static Optional<Thread> healthThread(Set<Thread> others) {
+    private static Optional<Thread> healthThread(Set<Thread> existingThreads) {
         return Thread.getAllStackTraces().keySet().stream()
-                .filter(thread -> thread.getName().equals("health") && !others.contains(thread))
+                .filter(thread -> thread.getName().equals("health") && !existingThreads.contains(thread))
                 .findFirst();
     }
 
@@ -271,9 +280,9 @@ class HealthMonitorIT {
                 observer.probe(),
                 unit,
                 new UnitHistory(
-                        state,
+                        stateDirectory,
                         identity,
-                        new MemberCache(state, new SystemTime()),
+                        new MemberCache(stateDirectory, new SystemTime()),
                         BootId::read,
                         Optional::empty,
                         new SystemTime()),
@@ -286,15 +295,15 @@ class HealthMonitorIT {
         return unit(new AtomicInteger());
     }
 
-    /** @param asked counts how often the unit is asked for its state */
-    private static EtcdUnit unit(AtomicInteger asked) {
+    /** @param queryCount counts how often the unit is asked for its state */
+    private static EtcdUnit unit(AtomicInteger queryCount) {
         return new TestUnit(() -> {
-            asked.incrementAndGet();
-            return running(cluster.createMember(0));
+            queryCount.incrementAndGet();
+            return unitState(cluster.createMember(0));
         });
     }
 
-    private static UnitState running(EtcdProcess member) {
+    private static UnitState unitState(EtcdProcess member) {
         return member.isRunning()
                 ? new UnitState(
                         ActiveState.ACTIVE,

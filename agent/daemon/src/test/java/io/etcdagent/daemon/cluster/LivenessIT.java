@@ -39,7 +39,7 @@ class LivenessIT {
     Path directory;
 
     @Test
-    void aMemberIsDeadOnlyIfAllItsPortsRefuseConnections(LocalCluster cluster) throws Exception {
+    void liveness_isDeadOnlyIfAllPortsRefuse(LocalCluster cluster) throws Exception {
         try (ServerSocket listener = new ServerSocket(0, 50, InetAddress.getLoopbackAddress())) {
             URI open = URI.create("http://127.0.0.1:" + listener.getLocalPort());
             List<Member> members = List.of(
@@ -48,11 +48,11 @@ class LivenessIT {
                     member(3, REFUSED, open),
                     member(4, UNRESOLVED, REFUSED),
                     member(5, REFUSED, URI.create("unix:///run/etcd.sock")));
-            new MemberCache(directory, new SystemTime()).rememberList(new MemberList(new ClusterId(1), members));
+            new MemberCache(directory, new SystemTime()).updateList(new MemberList(new ClusterId(1), members));
             List<Liveness> expected =
                     List.of(Liveness.DEAD, Liveness.ALIVE, Liveness.ALIVE, Liveness.UNKNOWN, Liveness.UNKNOWN);
 
-            try (TestObserver observer = TestObserver.beside(cluster.createMember(0), directory)) {
+            try (TestObserver observer = TestObserver.member(cluster.createMember(0), directory)) {
                 Await.until(
                         "each member is classified",
                         TIMEOUT,
@@ -63,11 +63,11 @@ class LivenessIT {
     }
 
     @Test
-    void aFailedHandshakeProvesThatTheMemberIsAlive() throws Exception {
+    void liveness_failedHandshake_isAlive() throws Exception {
         try (LocalCluster cluster = LocalCluster.tls(1)) {
             try (TestObserver observer =
-                    TestObserver.beside(cluster.createMember(0), TestConnections.tls(cluster), directory)) {
-                observer.observeWhole(TIMEOUT);
+                    TestObserver.member(cluster.createMember(0), TestConnections.tls(cluster), directory)) {
+                observer.awaitConfirmedView(TIMEOUT);
             }
             TestCertificates otherCa = TestCertificates.create(directory.resolve("other-ca"));
             IssuedCertificate client = otherCa.issue("client", List.of("DNS:client"));
@@ -79,7 +79,7 @@ class LivenessIT {
 
     private void assertAlive(EtcdProcess member, Path ca, IssuedCertificate client, TlsFailure reason) {
         TlsFiles files = new TlsFiles(ca, Optional.of(client.certificate()), Optional.of(client.key()));
-        try (TestObserver observer = TestObserver.beside(member, TestConnections.tls(files), directory)) {
+        try (TestObserver observer = TestObserver.member(member, TestConnections.tls(files), directory)) {
             ClusterView view = Await.until(
                     "the handshake fails",
                     TIMEOUT,

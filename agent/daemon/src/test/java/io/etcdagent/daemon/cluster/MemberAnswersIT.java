@@ -2,8 +2,8 @@ package io.etcdagent.daemon.cluster;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
-import io.etcdagent.daemon.cluster.ClusterProbe.Answer;
-import io.etcdagent.daemon.cluster.ClusterProbe.Question;
+import io.etcdagent.daemon.cluster.ClusterProbe.ProbeResponse;
+import io.etcdagent.daemon.cluster.ClusterProbe.ProbeTarget;
 import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.testing.SharedClusters;
@@ -26,23 +26,23 @@ import org.junit.jupiter.api.io.TempDir;
 @ExtendWith(SharedClusters.class)
 class MemberAnswersIT {
 
-    private static final Duration SOON = Duration.ofSeconds(30);
+    private static final Duration TIMEOUT = Duration.ofSeconds(30);
 
     @TempDir
-    Path state;
+    Path stateDirectory;
 
     private final LocalCluster cluster;
-    private final MemberId second;
+    private final MemberId targetId;
     private TestObserver observer;
 
     MemberAnswersIT(LocalCluster shared) {
         cluster = shared;
-        second = new MemberId(cluster.createMember(1).id());
+        targetId = new MemberId(cluster.createMember(1).id());
     }
 
     @BeforeEach
     void connect() {
-        observer = TestObserver.beside(cluster.createMember(0), state);
+        observer = TestObserver.member(cluster.createMember(0), stateDirectory);
     }
 
     @AfterEach
@@ -51,73 +51,79 @@ class MemberAnswersIT {
     }
 
     @Test
-    void theAnswerOfAnotherMemberDoesNotCount() {
-        Answer answer = ask(
+    void query_differentMemberResponds_ignoresResponse() {
+        ProbeResponse response = awaitResponse(
                 Optional.empty(),
-                heard -> heard.statusFailure()
+                candidate -> candidate
+                        .statusFailure()
                         .orElse("")
                         .startsWith(
                                 "member " + new MemberId(cluster.createMember(0).id()).hex() + " responds at "),
                 cluster.createMember(0).clientUrl());
 
-        assertEquals(Optional.empty(), answer.status());
+        assertEquals(Optional.empty(), response.status());
     }
 
     /** Even if one of the URLs cannot be asked at all. */
     @Test
-    void eachClientUrlIsTriedUntilTheMemberAnswers() {
-        URI socket = URI.create("unix:///run/etcd.sock");
-        URI deaf = URI.create("http://127.0.0.1:1");
-        URI right = cluster.createMember(1).clientUrl();
-        Answer answer = ask(
+    void query_severalUrls_triesEachUntilMemberResponds() {
+        URI socketUrl = URI.create("unix:///run/etcd.sock");
+        URI refusedUrl = URI.create("http://127.0.0.1:1");
+        URI correctUrl = cluster.createMember(1).clientUrl();
+        ProbeResponse response = awaitResponse(
                 Optional.empty(),
                 MemberAnswersIT::isConfirmed,
-                socket,
-                deaf,
+                socketUrl,
+                refusedUrl,
                 cluster.createMember(0).clientUrl(),
-                right);
-        assertEquals(Optional.of(right), answer.endpoint());
-        assertEquals(second, answer.status().orElseThrow().memberId());
-        assertEquals(Optional.empty(), answer.statusFailure());
-        assertEquals(3, answer.list().orElseThrow().members().size());
-        ask(Optional.empty(), told -> told.statusFailure().orElse("").startsWith("unix:///run/etcd.sock: "), socket);
+                correctUrl);
+        assertEquals(Optional.of(correctUrl), response.endpoint());
+        assertEquals(targetId, response.status().orElseThrow().memberId());
+        assertEquals(Optional.empty(), response.statusFailure());
+        assertEquals(3, response.list().orElseThrow().members().size());
+        awaitResponse(
+                Optional.empty(),
+                candidate -> candidate.statusFailure().orElse("").startsWith("unix:///run/etcd.sock: "),
+                socketUrl);
     }
 
     @Test
-    void theAnswerOfAMemberOfAnotherClusterDoesNotCount() {
-        URI right = cluster.createMember(1).clientUrl();
-        ClusterId own = ask(Optional.empty(), MemberAnswersIT::isConfirmed, right)
+    void query_differentClusterResponds_ignoresResponse() {
+        URI correctUrl = cluster.createMember(1).clientUrl();
+        ClusterId clusterId = awaitResponse(Optional.empty(), MemberAnswersIT::isConfirmed, correctUrl)
                 .status()
                 .orElseThrow()
                 .clusterId();
 
-        ask(Optional.of(own), MemberAnswersIT::isConfirmed, right);
-        Answer foreign = ask(
-                Optional.of(new ClusterId(own.value() + 1)),
-                answer -> answer.statusFailure().orElse("").contains("responds at"),
-                right);
+        awaitResponse(Optional.of(clusterId), MemberAnswersIT::isConfirmed, correctUrl);
+        ProbeResponse mismatched = awaitResponse(
+                Optional.of(new ClusterId(clusterId.value() + 1)),
+                response -> response.statusFailure().orElse("").contains("responds at"),
+                correctUrl);
 
-        assertEquals(Optional.empty(), foreign.status());
-        assertEquals(Optional.empty(), foreign.list());
+        assertEquals(Optional.empty(), mismatched.status());
+        assertEquals(Optional.empty(), mismatched.list());
         assertEquals(
-                Optional.of("member " + second.hex() + " of another cluster (" + own.hex() + ") responds at " + right),
-                foreign.statusFailure());
+                Optional.of("member " + targetId.hex() + " of another cluster (" + clusterId.hex() + ") responds at "
+                        + correctUrl),
+                mismatched.statusFailure());
     }
 
-    private static boolean isConfirmed(Answer answer) {
-        return answer.confirmedList().isPresent();
+    private static boolean isConfirmed(ProbeResponse response) {
+        return response.confirmedList().isPresent();
     }
 
     /** Asks again until the machine is not too busy for the expected answer. */
-    private Answer ask(Optional<ClusterId> recorded, Predicate<Answer> expected, URI... endpoints) {
+    private ProbeResponse awaitResponse(
+            Optional<ClusterId> expectedCluster, Predicate<ProbeResponse> expected, URI... endpoints) {
         return Await.until(
                 "that answer",
-                SOON,
+                TIMEOUT,
                 () -> observer.probe()
-                        .ask(
-                                new Question(Optional.of(second), List.of(endpoints)),
-                                recorded,
-                                Deadline.after(SOON, System::nanoTime)),
+                        .queryAll(
+                                new ProbeTarget(Optional.of(targetId), List.of(endpoints)),
+                                expectedCluster,
+                                Deadline.after(TIMEOUT, System::nanoTime)),
                 expected);
     }
 }

@@ -44,84 +44,84 @@ class MemberCacheTest {
     private long nanos;
 
     @Test
-    void whatWasRememberedIsKnownAfterARestart() {
+    void open_afterRestart_restoresState() {
         MemberCache before = open(NOON);
-        before.rememberLocal(new MemberId(0x8e9e05c52164694dL));
-        before.rememberList(LIST);
+        before.updateLocalId(new MemberId(0x8e9e05c52164694dL));
+        before.updateList(LIST);
 
         MemberCache after = open(NOON.plusSeconds(3600));
 
         assertEquals(Optional.of(LIST), after.list());
-        assertEquals(Optional.of(new MemberId(0x8e9e05c52164694dL)), after.local());
+        assertEquals(Optional.of(new MemberId(0x8e9e05c52164694dL)), after.localId());
         assertEquals(Duration.ofHours(1), after.listAge());
     }
 
     @Test
-    void aLocalMemberThatWasReplacedIsRememberedToo() {
+    void updateLocalId_replacedMember_persistsNewId() {
         MemberCache before = open(NOON);
-        before.rememberList(LIST);
-        before.rememberLocal(new MemberId(7));
-        before.rememberLocal(new MemberId(9));
+        before.updateList(LIST);
+        before.updateLocalId(new MemberId(7));
+        before.updateLocalId(new MemberId(9));
 
-        assertEquals(Optional.of(new MemberId(9)), open(NOON).local());
+        assertEquals(Optional.of(new MemberId(9)), open(NOON).localId());
     }
 
     @Test
-    void aListOfAnotherClusterIsNotRemembered() {
-        MemberCache known = open(NOON);
-        known.rememberList(LIST);
+    void updateList_differentCluster_isIgnored() {
+        MemberCache cache = open(NOON);
+        cache.updateList(LIST);
         nanos += Duration.ofMinutes(11).toNanos();
-        known.rememberList(new MemberList(new ClusterId(1), LIST.members()));
+        cache.updateList(new MemberList(new ClusterId(1), LIST.members()));
 
-        assertEquals(Optional.of(LIST), known.list());
-        assertEquals(Duration.ofMinutes(11), known.listAge());
-        assertEquals(Optional.of(LIST.clusterId()), open(NOON).cluster());
+        assertEquals(Optional.of(LIST), cache.list());
+        assertEquals(Duration.ofMinutes(11), cache.listAge());
+        assertEquals(Optional.of(LIST.clusterId()), open(NOON).clusterId());
     }
 
     /** Its cluster was rebuilt. The old file stays for people who want to know the earlier state. */
     @Test
-    void whoeverIsMovedToAnotherClusterRemembersThatOne() {
-        MemberCache known = open(NOON);
-        known.rememberLocal(new MemberId(7));
-        known.rememberList(LIST);
+    void moveTo_differentCluster_replacesListAndKeepsOldFile() {
+        MemberCache cache = open(NOON);
+        cache.updateLocalId(new MemberId(7));
+        cache.updateList(LIST);
         MemberList rebuilt = new MemberList(new ClusterId(1), LIST.members());
 
-        known.moveTo(rebuilt);
+        cache.moveTo(rebuilt);
 
         assertEquals(Optional.of(rebuilt), open(NOON).list());
         assertTrue(Files.exists(directory.resolve("members.json.cluster-cdf8181182ce1a5f-1")));
     }
 
     @Test
-    void theAgeGrowsWithTheMonotonicClockAndIsNeverZero() {
-        MemberCache known = open(NOON);
-        known.rememberList(LIST);
-        assertEquals(Duration.ofMillis(1), known.listAge());
+    void listAge_followsMonotonicClockAndIsNeverZero() {
+        MemberCache cache = open(NOON);
+        cache.updateList(LIST);
+        assertEquals(Duration.ofMillis(1), cache.listAge());
 
         nanos += Duration.ofSeconds(42).toNanos();
 
-        assertEquals(Duration.ofSeconds(42), known.listAge());
+        assertEquals(Duration.ofSeconds(42), cache.listAge());
     }
 
     @Test
-    void aWallClockThatWasSetBackMakesNoNegativeAge() {
-        open(NOON).rememberList(LIST);
+    void listAge_wallClockSetBack_isNotNegative() {
+        open(NOON).updateList(LIST);
 
         assertEquals(Duration.ofMillis(1), open(NOON.minusSeconds(3600)).listAge());
     }
 
     @Test
-    void anUnchangedListIsNotWrittenAgainAndAgain() throws IOException {
-        MemberCache known = open(NOON);
-        known.rememberList(LIST);
+    void updateList_unchanged_writesAtMostOncePerInterval() throws IOException {
+        MemberCache cache = open(NOON);
+        cache.updateList(LIST);
         Files.delete(file());
 
         nanos += Duration.ofMinutes(9).toNanos();
-        known.rememberList(LIST);
+        cache.updateList(LIST);
         assertFalse(Files.exists(file()));
 
         nanos += Duration.ofMinutes(2).toNanos();
-        known.rememberList(LIST);
+        cache.updateList(LIST);
         assertTrue(Files.exists(file()));
     }
 
@@ -136,23 +136,23 @@ class MemberCacheTest {
                 "{\"version\":1,\"clusterId\":\"1\",\"knownAt\":\"2026-11-23T12:00:00Z\"}",
                 "{\"version\":1,\"clusterId\":\"1\",\"knownAt\":\"2026-11-23T12:00:00Z\",\"members\":[{\"id\":\"1\"}]}"
             })
-    void aFileThatCannotBeUnderstoodIsMovedAsideAndCountsAsNone(String text) throws IOException {
+    void open_malformedFile_movesItAside(String text) throws IOException {
         Files.writeString(file(), text);
 
-        MemberCache known = open(NOON);
+        MemberCache cache = open(NOON);
 
-        assertEquals(Optional.empty(), known.list());
+        assertEquals(Optional.empty(), cache.list());
         assertFalse(Files.exists(file()));
         assertEquals(text, Files.readString(directory.resolve("members.json.unreadable-1")));
     }
 
     @Test
-    void aDirectoryThatIsGoneKeepsNobodyFromKnowing() {
-        MemberCache known = new MemberCache(directory.resolve("gone"), new TestTime(() -> nanos, () -> NOON));
+    void updateList_missingDirectory_keepsListInMemory() {
+        MemberCache cache = new MemberCache(directory.resolve("gone"), new TestTime(() -> nanos, () -> NOON));
 
-        known.rememberList(LIST);
+        cache.updateList(LIST);
 
-        assertEquals(Optional.of(LIST), known.list());
+        assertEquals(Optional.of(LIST), cache.list());
     }
 
     private MemberCache open(Instant now) {

@@ -45,13 +45,13 @@ class NewConnectionProbeIT {
     }
 
     @Test
-    void membersThatAcceptNoNewConnectionAreFound() throws Exception {
+    void apply_replacedCertificates_detectsHandshakeFailures() throws Exception {
         try (LocalCluster cluster = LocalCluster.tls(2);
                 TestObserver observer =
-                        TestObserver.beside(cluster.createMember(0), TestConnections.tls(cluster), directory)) {
+                        TestObserver.member(cluster.createMember(0), TestConnections.tls(cluster), directory)) {
             EtcdProcess peer = cluster.createMember(1);
             TestCertificates oldCa = cluster.certificates();
-            observer.observeWhole(TIMEOUT);
+            observer.awaitConfirmedView(TIMEOUT);
             await(
                     observer,
                     oldCa,
@@ -59,20 +59,20 @@ class NewConnectionProbeIT {
                             && view.peerTlsFailures().isEmpty());
 
             install(oldCa.issueExpired("expired", names(peer)), peer);
-            ClusterView expired = await(observer, oldCa, view -> fails(view, TlsFailure.SERVER_EXPIRED, 1));
+            ClusterView expired = await(observer, oldCa, view -> hasFailures(view, TlsFailure.SERVER_EXPIRED, 1));
             assertEquals(
                     Verdict.DEGRADED, TestObserver.report(expired).cluster().verdict());
 
             TestCertificates newCa = TestCertificates.create(directory.resolve("new-ca"));
             install(newCa.issue("second", names(peer)), peer);
-            await(observer, oldCa, view -> fails(view, TlsFailure.SERVER_UNTRUSTED, 1));
+            await(observer, oldCa, view -> hasFailures(view, TlsFailure.SERVER_UNTRUSTED, 1));
 
             install(newCa.issue("first", names(cluster.createMember(0))), cluster.createMember(0));
-            ClusterView replaced = await(observer, newCa, view -> fails(view, TlsFailure.STALE_CA, 2));
+            ClusterView replaced = await(observer, newCa, view -> hasFailures(view, TlsFailure.STALE_CA, 2));
             assertEquals(
                     Verdict.UNAVAILABLE, TestObserver.report(replaced).cluster().verdict());
-            assertFalse(replaced.listStale(), "the cluster still has its quorum");
-            assertEveryProbeIsRejected(observer.observeWhole(TIMEOUT), newCa);
+            assertFalse(replaced.isListStale(), "the cluster still has its quorum");
+            assertEveryProbeIsRejected(observer.awaitConfirmedView(TIMEOUT), newCa);
         }
     }
 
@@ -94,7 +94,7 @@ class NewConnectionProbeIT {
         return new TlsFiles(ca.ca(), Optional.of(issued.certificate()), Optional.of(issued.key()));
     }
 
-    private static boolean fails(ClusterView view, TlsFailure failure, int members) {
+    private static boolean hasFailures(ClusterView view, TlsFailure failure, int members) {
         return List.copyOf(view.clientTlsFailures().values()).equals(Collections.nCopies(members, failure))
                 && List.copyOf(view.peerTlsFailures().values()).equals(List.of(failure));
     }

@@ -26,14 +26,14 @@ import org.junit.jupiter.api.Test;
 /** A node whose cluster has no quorum, while another cluster is served at the URL of m2. */
 class OtherClustersTest {
 
-    private static final URI AT =
+    private static final URI M2_URL =
             SampleCluster.member(2, "m2", false).clientUrls().get(0);
 
     /** The clusters to which the node was moved. */
     private final List<MemberList> joined = new ArrayList<>();
 
     /** @param name the name of the other cluster's member at m2 */
-    private OtherClusters beside(String name) {
+    private OtherClusters withOtherClusterAtM2(String name) {
         MemberList other = new MemberList(new ClusterId(0x1f), List.of(SampleCluster.member(2, name, false)));
         EtcdConnections connections = new EtcdConnections() {
             @Override
@@ -42,7 +42,7 @@ class OtherClustersTest {
                         EtcdConnection.class.getClassLoader(),
                         new Class<?>[] {EtcdConnection.class},
                         (proxy, method, arguments) -> {
-                            if (!endpoint.equals(AT)) {
+                            if (!endpoint.equals(M2_URL)) {
                                 throw new EtcdException(EtcdException.Kind.UNREACHABLE, "refused");
                             }
                             return method.getName().equals("members") ? other : null;
@@ -52,86 +52,91 @@ class OtherClustersTest {
             @Override
             public void close() {}
         };
-        SampleCluster own = SampleCluster.of(3).readFails(1).silent(2).silent(3).listAge(Duration.ofMinutes(1));
+        SampleCluster sample =
+                SampleCluster.of(3).readFails(1).silent(2).silent(3).listAge(Duration.ofMinutes(1));
         return new OtherClusters(
-                connections, List.of(), own::cluster, joined::add, own::seen, new TestTime(System::nanoTime));
+                connections, List.of(), sample::cluster, joined::add, sample::seen, new TestTime(System::nanoTime));
     }
 
     @Test
-    void theClusterThatItsOwnWasRebuiltAsIsFoundAndFollowedOnRequest() {
-        OtherClusters others = beside("m2");
-        MemberList rebuilt = others.rebuilt().orElseThrow();
+    void followRebuiltCluster_rebuiltCluster_moves() {
+        OtherClusters otherClusters = withOtherClusterAtM2("m2");
+        MemberList rebuilt = otherClusters.findRebuiltCluster().orElseThrow();
         assertEquals(new ClusterId(0x1f), rebuilt.clusterId());
         assertEquals(List.of(), joined);
 
-        others.follow();
+        otherClusters.followRebuiltCluster();
 
         assertEquals(List.of(rebuilt), joined);
     }
 
     @Test
-    void aStrangerOnAHostThatWasGivenAwayIsNot() {
-        beside("of-another-cluster").follow();
+    void followRebuiltCluster_unrelatedCluster_doesNotMove() {
+        withOtherClusterAtM2("of-another-cluster").followRebuiltCluster();
 
         assertEquals(List.of(), joined);
     }
 
     @Test
-    void aForkWithTheSameClusterIdIsASecondCluster() {
-        SampleCluster own = SampleCluster.of(3).listAge(Duration.ofSeconds(1));
-        MemberList all = own.cluster().members().orElseThrow();
+    void annotate_forkWithSameClusterId_detectsSplit() {
+        SampleCluster sample = SampleCluster.of(3).listAge(Duration.ofSeconds(1));
+        MemberList fullList = sample.cluster().members().orElseThrow();
         MemberList fork = new MemberList(SampleCluster.CLUSTER, List.of(SampleCluster.member(2, "m2", false)));
 
-        ClusterView view = over(own, url -> url.equals(AT) ? fork : all).annotate(own.cluster());
+        ClusterView view = withMemberLists(sample, url -> url.equals(M2_URL) ? fork : fullList)
+                .annotate(sample.cluster());
 
-        assertEquals(List.of(new OtherCluster(AT, fork)), view.otherClusters());
+        assertEquals(List.of(new OtherCluster(M2_URL, fork)), view.otherClusters());
         assertTrue(view.isSplit());
     }
 
     @Test
-    void aMembershipChangeSinceTheCheckIsNoFork() {
-        SampleCluster own = SampleCluster.of(3).listAge(Duration.ofSeconds(1));
+    void annotate_concurrentMembershipChange_detectsNoSplit() {
+        SampleCluster sample = SampleCluster.of(3).listAge(Duration.ofSeconds(1));
         MemberList changed = SampleCluster.of(3).learner(4).cluster().members().orElseThrow();
 
-        assertFalse(over(own, url -> changed).annotate(own.cluster()).isSplit());
+        assertFalse(withMemberLists(sample, url -> changed)
+                .annotate(sample.cluster())
+                .isSplit());
     }
 
     @Test
-    void theForkFindsTheMembersThatItHasDropped() {
-        SampleCluster own = SampleCluster.of(3);
-        MemberList all = own.cluster().members().orElseThrow();
+    void annotate_localFork_findsDroppedMembers() {
+        SampleCluster sample = SampleCluster.of(3);
+        MemberList fullList = sample.cluster().members().orElseThrow();
         MemberList fork = SampleCluster.of(1).cluster().members().orElseThrow();
-        OtherClusters others = over(own, url -> url.equals(Seen.endpoint(1)) ? fork : all);
-        others.look();
+        OtherClusters otherClusters = withMemberLists(sample, url -> url.equals(Seen.endpoint(1)) ? fork : fullList);
+        otherClusters.scan();
 
-        own.removed(2).removed(3);
-        others.look();
+        sample.removed(2).removed(3);
+        otherClusters.scan();
 
-        assertTrue(others.annotate(own.cluster()).isSplit());
+        assertTrue(otherClusters.annotate(sample.cluster()).isSplit());
     }
 
     @Test
-    void aRemovedMembersHostMayServeAnUnrelatedCluster() {
-        SampleCluster own = SampleCluster.of(3);
+    void scan_unrelatedClusterOnRemovedHost_isIgnored() {
+        SampleCluster sample = SampleCluster.of(3);
         MemberList unrelated = new MemberList(new ClusterId(0x1f), List.of(SampleCluster.member(9, "x", false)));
-        OtherClusters others = over(own, url -> unrelated);
-        others.look();
+        OtherClusters otherClusters = withMemberLists(sample, url -> unrelated);
+        otherClusters.scan();
 
-        own.removed(2);
+        sample.removed(2);
 
-        assertEquals(Map.of(), others.look());
+        assertEquals(Map.of(), otherClusters.scan());
     }
 
     @Test
-    void aStrayClusterAtAMembersAddressIsFoundByTheCheckItself() {
-        SampleCluster own = SampleCluster.of(3).silent(2, Liveness.ALIVE);
+    void annotate_strayClusterAtMemberUrl_detectsSplit() {
+        SampleCluster sample = SampleCluster.of(3).silent(2, Liveness.ALIVE);
         MemberList stray = new MemberList(new ClusterId(0x1f), List.of(SampleCluster.member(9, "default", false)));
 
-        assertTrue(over(own, url -> stray).annotate(own.cluster()).isSplit());
+        assertTrue(
+                withMemberLists(sample, url -> stray).annotate(sample.cluster()).isSplit());
     }
 
     /** Every endpoint has a quorum, and returns the given list. */
-    private OtherClusters over(SampleCluster own, Function<URI, MemberList> lists) {
+    private OtherClusters withMemberLists(SampleCluster sample, Function<URI, MemberList> lists) {
         EtcdConnections connections = new EtcdConnections() {
             @Override
             public EtcdConnection to(URI endpoint) {
@@ -147,6 +152,6 @@ class OtherClustersTest {
             public void close() {}
         };
         return new OtherClusters(
-                connections, List.of(), own::cluster, joined::add, own::seen, new TestTime(System::nanoTime));
+                connections, List.of(), sample::cluster, joined::add, sample::seen, new TestTime(System::nanoTime));
     }
 }

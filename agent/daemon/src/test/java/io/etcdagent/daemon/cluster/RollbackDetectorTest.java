@@ -38,16 +38,16 @@ import org.junit.jupiter.params.provider.ValueSource;
 /** Members in term 7, seen by an agent next to the first one. etcd's keys cannot be reached. */
 class RollbackDetectorTest {
 
-    private static final Instant THEN = Instant.parse("2026-11-27T03:00:00Z");
-    private static final MemberId OWN = Seen.id(1);
+    private static final Instant START_TIME = Instant.parse("2026-11-27T03:00:00Z");
+    private static final MemberId LOCAL_ID = Seen.id(1);
 
     @TempDir
     Path directory;
 
     private final TestConnections connections = TestConnections.plain();
     private final Map<String, String> logs = new HashMap<>();
-    private int checks;
-    private int logsRead;
+    private int checkCount;
+    private int logReadCount;
 
     @AfterEach
     void disconnect() {
@@ -56,44 +56,44 @@ class RollbackDetectorTest {
 
     @ParameterizedTest
     @CsvSource({"7, 100, false", "8, 101, false", "7, 99, true", "6, 100, true", "0, 0, true"})
-    void whoStartsWithLessThanItHadHasGoneBack(long lastTerm, long lastIndex, boolean wentBack) {
+    void evaluate_walShorterThanMark_detectsRollback(long lastTerm, long lastIndex, boolean rolledBack) {
         RollbackDetector detector = open();
-        follow(detector, "A", 100);
-        begins("B", lastTerm, lastIndex);
+        advanceTo(detector, "A", 100);
+        logStartup("B", lastTerm, lastIndex);
 
-        look(detector, "B", Seen.silent(1));
+        evaluate(detector, "B", Seen.silent(1));
 
-        DataLoss found = detector.losses();
-        assertEquals(wentBack ? Set.of(OWN) : Set.of(), found.members().keySet());
-        if (wentBack) {
-            String words = Objects.requireNonNull(found.members().get(OWN));
-            assertTrue(words.contains("had reached term 7, index 100 (2026-11-27T03:00:0"), words);
-            assertTrue(words.contains("ended at term " + lastTerm + ", index " + lastIndex + " when"), words);
+        DataLoss losses = detector.losses();
+        assertEquals(rolledBack ? Set.of(LOCAL_ID) : Set.of(), losses.members().keySet());
+        if (rolledBack) {
+            String message = Objects.requireNonNull(losses.members().get(LOCAL_ID));
+            assertTrue(message.contains("had reached term 7, index 100 (2026-11-27T03:00:0"), message);
+            assertTrue(message.contains("ended at term " + lastTerm + ", index " + lastIndex + " when"), message);
             assertTrue(RollbackDetector.remedy("m1").contains("etcd-agentctl recover"));
         }
-        assertEquals(found, open().losses(), "after a restart of the agent, before it looks");
+        assertEquals(losses, open().losses(), "after a restart of the agent, before it looks");
     }
 
     /** An agent that starts next to a running etcd must not take its later writes for what it had before. */
     @Test
-    void whatARunWroteIsNotComparedWithItsBeginning() {
-        begins("A", 7, 10);
-        follow(open(), "A", 100);
+    void evaluate_agentRestartedInSameInvocation_detectsNoRollback() {
+        logStartup("A", 7, 10);
+        advanceTo(open(), "A", 100);
 
-        RollbackDetector next = open();
-        follow(next, "A", 100);
+        RollbackDetector restarted = open();
+        advanceTo(restarted, "A", 100);
 
-        assertEquals(DataLoss.NONE, next.losses());
+        assertEquals(DataLoss.NONE, restarted.losses());
     }
 
     /** The run could have ended between the check of the unit and the answer of the member. */
     @Test
-    void whatIsSeenCountsForARunOnlyIfThatGoesOn() {
+    void evaluate_invocationChanged_discardsObservation() {
         RollbackDetector detector = open();
-        begins("A", 7, 10);
-        begins("B", 7, 10);
-        look(detector, "A", Seen.voter(1, 100));
-        look(detector, "B", Seen.silent(1));
+        logStartup("A", 7, 10);
+        logStartup("B", 7, 10);
+        evaluate(detector, "A", Seen.voter(1, 100));
+        evaluate(detector, "B", Seen.silent(1));
 
         assertEquals(DataLoss.NONE, detector.losses());
         assertEquals(Map.of(), detector.marks());
@@ -101,39 +101,43 @@ class RollbackDetectorTest {
 
     /** The entries may be in memory only. */
     @Test
-    void whatNoReadConfirmsLeavesNoMark() {
+    void evaluate_linearizableReadFails_recordsNoMark() {
         RollbackDetector detector = open();
-        begins("A", 7, 10);
+        logStartup("A", 7, 10);
         for (int i = 0; i < 3; i++) {
-            look(detector, "A", Seen.cutOff(1, 100), Seen.voter(2, 100));
+            evaluate(detector, "A", Seen.cutOff(1, 100), Seen.voter(2, 100));
         }
 
         assertEquals(Map.of(), detector.marks());
     }
 
     @Test
-    void theEvidenceStaysUntilTheMemberIsCertainlyOffTheList() {
+    void evaluate_rollback_persistsUntilRemovalIsConfirmed() {
         RollbackDetector detector = open();
-        follow(detector, "A", 100);
-        begins("B", 7, 50);
-        follow(detector, "B", 200);
-        assertEquals(Set.of(OWN), detector.losses().members().keySet(), "it has caught up");
+        advanceTo(detector, "A", 100);
+        logStartup("B", 7, 50);
+        advanceTo(detector, "B", 200);
+        assertEquals(Set.of(LOCAL_ID), detector.losses().members().keySet(), "it has caught up");
 
-        ClusterView without = Seen.by(2, Seen.voter(2, 300), Seen.voter(3, 300));
-        look(detector, "B", with(without, without.members().orElseThrow().clusterId(), Duration.ofSeconds(1)));
-        assertEquals(Set.of(OWN), detector.losses().members().keySet(), "no quorum stands behind that list");
+        ClusterView withoutMember = Seen.by(2, Seen.voter(2, 300), Seen.voter(3, 300));
+        evaluate(
+                detector,
+                "B",
+                withClusterAndAge(
+                        withoutMember, withoutMember.members().orElseThrow().clusterId(), Duration.ofSeconds(1)));
+        assertEquals(Set.of(LOCAL_ID), detector.losses().members().keySet(), "no quorum stands behind that list");
 
-        look(detector, "B", without);
+        evaluate(detector, "B", withoutMember);
         assertEquals(DataLoss.NONE, detector.losses());
     }
 
     @Test
-    void aReplacedMemberBeginsAnew() {
+    void evaluate_replacedMember_resetsMark() {
         RollbackDetector detector = open();
-        follow(detector, "A", 100);
-        logs.put("B", line(Seen.id(2), 7, 50));
-        look(detector, "B", Seen.by(2, Seen.voter(2, 200)));
-        look(detector, "B", Seen.by(2, Seen.voter(2, 200)));
+        advanceTo(detector, "A", 100);
+        logs.put("B", startupLine(Seen.id(2), 7, 50));
+        evaluate(detector, "B", Seen.by(2, Seen.voter(2, 200)));
+        evaluate(detector, "B", Seen.by(2, Seen.voter(2, 200)));
 
         assertEquals(DataLoss.NONE, detector.losses());
         assertEquals(Set.of(Seen.id(2)), detector.marks().keySet());
@@ -141,51 +145,51 @@ class RollbackDetectorTest {
 
     /** As after a backup was restored: what was seen of the old cluster means nothing in the new one. */
     @Test
-    void anotherClusterBeginsAnewAndTheFileIsMovedAside() throws IOException {
+    void evaluate_differentCluster_resetsStateAndMovesFileAside() throws IOException {
         RollbackDetector detector = open();
-        follow(detector, "A", 100);
-        begins("B", 7, 50);
+        advanceTo(detector, "A", 100);
+        logStartup("B", 7, 50);
         ClusterView before = Seen.by(1, Seen.voter(1, 100));
-        look(detector, "B", with(before, new ClusterId(7), Duration.ZERO));
+        evaluate(detector, "B", withClusterAndAge(before, new ClusterId(7), Duration.ZERO));
 
         assertEquals(DataLoss.NONE, detector.losses());
         assertEquals(Map.of(), detector.marks());
-        String aside = "high-water.json.cluster-"
+        String movedFile = "high-water.json.cluster-"
                 + before.members().orElseThrow().clusterId().hex() + "-1";
-        assertTrue(Files.readString(directory.resolve(aside)).contains("\"index\":100"));
+        assertTrue(Files.readString(directory.resolve(movedFile)).contains("\"index\":100"));
     }
 
     /** An agent that is killed, or whose disk hangs when it ends, has already written down everything that it saw. */
     @Test
-    void howFarAMemberCameIsOnTheDiskAfterEachLook() {
+    void evaluate_persistsMarkAfterEachCheck() {
         RollbackDetector detector = open();
-        follow(detector, "A", 100);
-        follow(detector, "A", 200);
+        advanceTo(detector, "A", 100);
+        advanceTo(detector, "A", 200);
 
         assertEquals(detector.marks(), open().marks());
-        assertEquals(200, Objects.requireNonNull(open().marks().get(OWN)).index());
+        assertEquals(200, Objects.requireNonNull(open().marks().get(LOCAL_ID)).index());
     }
 
     /** Each reading runs another program, and a member may be down for weeks. */
     @Test
-    void whatWasLoggedInARunThatIsOverIsNotReadForEver() {
+    void evaluate_finishedInvocation_stopsReadingLog() {
         RollbackDetector detector = open();
 
         for (int i = 0; i < 5; i++) {
-            look(detector, ActiveState.FAILED, "A", Seen.by(1, Seen.silent(1)));
+            evaluate(detector, ActiveState.FAILED, "A", Seen.by(1, Seen.silent(1)));
         }
 
-        assertEquals(2, logsRead);
+        assertEquals(2, logReadCount);
     }
 
     /** The agent tries to write it again at each check. */
     @Test
-    void thatTheFileCannotBeWrittenIsToldOnce() throws IOException {
+    void evaluate_unwritableFile_logsOnce() throws IOException {
         Files.createDirectory(directory.resolve("high-water.json.new"));
         RollbackDetector detector = open();
         try (LogCapture log = LogCapture.of(StateFile.class.getName())) {
-            follow(detector, "A", 100);
-            follow(detector, "B", 200);
+            advanceTo(detector, "A", 100);
+            advanceTo(detector, "B", 200);
 
             assertEquals(1, log.lines().size(), log.lines()::toString);
         }
@@ -193,8 +197,8 @@ class RollbackDetectorTest {
 
     /** Programs that read the file before etcd starts have no agent to ask. */
     @Test
-    void theFileSaysWhatItsDescriptionSays() throws IOException {
-        follow(open(), "A", 100);
+    void stateFile_matchesDocumentedFormat() throws IOException {
+        advanceTo(open(), "A", 100);
 
         String json = Files.readString(file());
 
@@ -213,57 +217,58 @@ class RollbackDetectorTest {
                 "2026-11-27 00:57:13.601629 I | raft: newRaft a0a21c7a94e0fbd9 [peers: [], term: 12, commit: 0, applied: 0, lastindex: 21751, lastterm: 11]",
                 "newRaft a0a21c7a94e0fbd9 [peers: [], term: 12, commit: 0, applied: 0, lastindex: 21751, lastterm: 11]"
             })
-    void theNewestStartIsReadInEveryFormOfEtcds(String line) {
+    void findLast_parsesAllEtcdLogFormats(String startupLine) {
         assertEquals(
                 Optional.of(new RaftStart(MemberId.parse("a0a21c7a94e0fbd9"), 11, 21751)),
-                RaftStart.in(List.of("first", line(OWN, 5, 5), line, "more")));
+                RaftStart.findLast(List.of("first", startupLine(LOCAL_ID, 5, 5), startupLine, "more")));
     }
 
     @Test
-    void whatOnlyLooksLikeAStartSaysNothing() {
+    void findLast_malformedLines_returnsEmpty() {
         assertEquals(
                 Optional.empty(),
-                RaftStart.in(List.of(
+                RaftStart.findLast(List.of(
                         "newRaft a0a21c7a94e0fbd9 [peers: [], term: 12, commit: 0",
-                        line(OWN, 4, 4).replace("lastindex: 4", "lastindex: 99999999999999999999"))));
+                        startupLine(LOCAL_ID, 4, 4).replace("lastindex: 4", "lastindex: 99999999999999999999"))));
     }
 
     /** The member has certainly reached this index in that run. */
-    private void follow(RollbackDetector detector, String run, long index) {
-        logs.putIfAbsent(run, line(OWN, 0, 0));
-        look(detector, run, Seen.voter(1, index));
-        look(detector, run, Seen.voter(1, index));
+    private void advanceTo(RollbackDetector detector, String invocationId, long index) {
+        logs.putIfAbsent(invocationId, startupLine(LOCAL_ID, 0, 0));
+        evaluate(detector, invocationId, Seen.voter(1, index));
+        evaluate(detector, invocationId, Seen.voter(1, index));
     }
 
-    private void begins(String run, long lastTerm, long lastIndex) {
-        logs.put(run, line(OWN, lastTerm, lastIndex));
+    private void logStartup(String invocationId, long lastTerm, long lastIndex) {
+        logs.put(invocationId, startupLine(LOCAL_ID, lastTerm, lastIndex));
     }
 
-    private void look(RollbackDetector detector, String run, MemberObservation... seen) {
-        look(detector, run, Seen.by(1, seen));
+    private void evaluate(RollbackDetector detector, String invocationId, MemberObservation... observations) {
+        evaluate(detector, invocationId, Seen.by(1, observations));
     }
 
-    private void look(RollbackDetector detector, String run, ClusterView cluster) {
-        look(detector, ActiveState.ACTIVE, run, cluster);
+    private void evaluate(RollbackDetector detector, String invocationId, ClusterView cluster) {
+        evaluate(detector, ActiveState.ACTIVE, invocationId, cluster);
     }
 
-    private void look(RollbackDetector detector, ActiveState active, String run, ClusterView cluster) {
-        UnitState state = new UnitState(active, "", Optional.of(run), Optional.empty(), 42, "success", 0, 0);
-        Instant at = THEN.plusMillis(checks++);
-        detector.look(
-                new HealthObservation(cluster, Optional.of(state), Optional.empty(), at),
+    private void evaluate(RollbackDetector detector, ActiveState active, String invocationId, ClusterView cluster) {
+        UnitState unitState =
+                new UnitState(active, "", Optional.of(invocationId), Optional.empty(), 42, "success", 0, 0);
+        Instant observedAt = START_TIME.plusMillis(checkCount++);
+        detector.evaluate(
+                new HealthObservation(cluster, Optional.of(unitState), Optional.empty(), observedAt),
                 new EtcdFailover(List::of, Duration.ofSeconds(1), System::nanoTime));
     }
 
-    private static ClusterView with(ClusterView seen, ClusterId cluster, Duration listAge) {
+    private static ClusterView withClusterAndAge(ClusterView view, ClusterId cluster, Duration listAge) {
         return new ClusterView(
-                seen.members().map(list -> new MemberList(cluster, list.members())),
+                view.members().map(list -> new MemberList(cluster, list.members())),
                 listAge,
-                seen.local(),
-                seen.observations(),
-                seen.alarms(),
-                seen.alarmsFailure(),
-                seen.atNanos());
+                view.localId(),
+                view.observations(),
+                view.alarms(),
+                view.alarmsFailure(),
+                view.observedAtNanos());
     }
 
     private RollbackDetector open() {
@@ -273,22 +278,22 @@ class RollbackDetectorTest {
                         () -> {
                             throw new AssertionError("the check tells the state");
                         },
-                        run -> {
-                            logsRead++;
-                            return List.of(logs.getOrDefault(run, ""));
+                        invocationId -> {
+                            logReadCount++;
+                            return List.of(logs.getOrDefault(invocationId, ""));
                         }),
-                answering -> false,
+                member -> false,
                 connections,
                 "/test/high-water/",
                 "host1",
-                new TestTime(System::nanoTime, () -> THEN));
+                new TestTime(System::nanoTime, () -> START_TIME));
     }
 
     private Path file() {
         return directory.resolve("high-water.json");
     }
 
-    private static String line(MemberId member, long lastTerm, long lastIndex) {
+    private static String startupLine(MemberId member, long lastTerm, long lastIndex) {
         return "raft: newRaft " + member.hex() + " [peers: [], term: 9, commit: 1, applied: 0, lastindex: " + lastIndex
                 + ", lastterm: " + lastTerm + "]";
     }

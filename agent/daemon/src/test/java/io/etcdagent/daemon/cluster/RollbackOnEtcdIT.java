@@ -35,65 +35,65 @@ import org.junit.jupiter.api.io.TempDir;
 @ExtendWith(BreakableMembers.class)
 class RollbackOnEtcdIT {
 
-    private static final Duration SOON = Duration.ofSeconds(60);
+    private static final Duration TIMEOUT = Duration.ofSeconds(60);
 
     @TempDir
     Path directory;
 
     private final TestConnections connections = TestConnections.plain();
-    private final List<WatchingNode> nodes = new ArrayList<>();
+    private final List<RollbackDetectorFixture> nodes = new ArrayList<>();
 
-    private void watch(LocalCluster cluster) throws Exception {
+    private void createNodes(LocalCluster cluster) throws Exception {
         for (int i = 0; i < 3; i++) {
-            nodes.add(watching(cluster.createMember(i), cluster, "agent" + i));
+            nodes.add(createNode(cluster.createMember(i), cluster, "agent" + i));
         }
     }
 
-    private WatchingNode watching(EtcdProcess member, LocalCluster cluster, String name) throws Exception {
-        return new WatchingNode(member, cluster.endpoints(), connections, inDirectory(name));
+    private RollbackDetectorFixture createNode(EtcdProcess member, LocalCluster cluster, String name) throws Exception {
+        return new RollbackDetectorFixture(member, cluster.endpoints(), connections, createDirectory(name));
     }
 
     @AfterEach
     void disconnect() {
-        nodes.forEach(WatchingNode::close);
+        nodes.forEach(RollbackDetectorFixture::close);
         connections.close();
     }
 
     @Test
-    void membersThatCrashUnderLoadHaveNotGoneBack(LocalCluster cluster) throws Exception {
-        noneHasGoneBackAfterCrashes(cluster, 3);
+    void evaluate_crashesUnderLoad_detectsNoRollback(LocalCluster cluster) throws Exception {
+        assertNoRollbackAfterCrashes(cluster, 3);
     }
 
     @Test
     @Tag("long")
-    void norHaveTheyAfterManyMoreCrashes(LocalCluster cluster) throws Exception {
-        noneHasGoneBackAfterCrashes(cluster, 24);
+    void evaluate_manyCrashesUnderLoad_detectsNoRollback(LocalCluster cluster) throws Exception {
+        assertNoRollbackAfterCrashes(cluster, 24);
     }
 
     /** Kills one member after the other, with an agent next to it, and now and then all at once. */
-    private void noneHasGoneBackAfterCrashes(LocalCluster cluster, int rounds) throws Exception {
-        watch(cluster);
+    private void assertNoRollbackAfterCrashes(LocalCluster cluster, int rounds) throws Exception {
+        createNodes(cluster);
         try (Workload writers = Workload.start(cluster.endpoints(), 4)) {
             for (int round = 1; round <= rounds; round++) {
                 List<Integer> victims = round % 3 == 0 ? List.of(0, 1, 2) : List.of(round % 3);
                 for (int victim : victims) {
-                    awaitSeen(nodes.get(victim));
+                    awaitMarkCurrent(nodes.get(victim));
                 }
                 for (int victim : victims) {
                     EtcdProcess member = nodes.get(victim).member();
                     member.kill();
                     nodes.get(victim).close();
-                    nodes.set(victim, watching(member, cluster, "agent" + victim));
+                    nodes.set(victim, createNode(member, cluster, "agent" + victim));
                 }
                 for (int victim : victims) {
                     nodes.get(victim).start();
                 }
                 for (int victim : victims) {
-                    awaitSeen(nodes.get(victim));
-                    assertFalse(nodes.get(victim).saidAtStart().isEmpty(), "nothing was compared");
+                    awaitMarkCurrent(nodes.get(victim));
+                    assertFalse(nodes.get(victim).raftStart().isEmpty(), "nothing was compared");
                 }
-                for (WatchingNode each : nodes) {
-                    assertEquals(DataLoss.NONE, each.look());
+                for (RollbackDetectorFixture node : nodes) {
+                    assertEquals(DataLoss.NONE, node.evaluate());
                 }
             }
             assertFalse(writers.acknowledged() < rounds, "there was no load");
@@ -102,140 +102,156 @@ class RollbackOnEtcdIT {
 
     /** The agent's own files were restored together with the member's disk. Only the record in etcd is up to date. */
     @Test
-    void aMachineThatIsRestoredWithItsAgentIsSeenAndToldByAll() throws Exception {
+    void evaluate_hostRestoredWithAgentState_allAgentsReportRollback() throws Exception {
         try (LocalCluster cluster = LocalCluster.plain(3)) {
-            watch(cluster);
-            WatchingNode victim = nodes.get(1);
+            createNodes(cluster);
+            RollbackDetectorFixture victim = nodes.get(1);
             MemberId id = victim.id();
             DataDirectorySnapshot disk =
                     new DataDirectorySnapshot(victim.member().dataDirectory());
-            awaitSeen(victim);
+            awaitMarkCurrent(victim);
             victim.member().kill();
             disk.save();
             victim.start();
             write(cluster.createMember(1));
-            awaitSeen(victim);
+            awaitMarkCurrent(victim);
             // At its next check, each agent writes what it has seen.
-            for (WatchingNode each : nodes) {
-                each.look();
+            for (RollbackDetectorFixture node : nodes) {
+                node.evaluate();
             }
             victim.member().kill();
             disk.restore();
             // A leader that remembers what the member had acknowledged would make it panic.
-            for (WatchingNode other : List.of(nodes.get(0), nodes.get(2))) {
-                other.member().kill();
+            for (RollbackDetectorFixture otherNode : List.of(nodes.get(0), nodes.get(2))) {
+                otherNode.member().kill();
             }
             nodes.get(0).start();
             nodes.get(2).start();
-            Await.until("the others serve", SOON, () -> nodes.get(0).member().isHealthy());
-            WatchingNode restored = watching(victim.member(), cluster, "restored");
+            Await.until("the others serve", TIMEOUT, () -> nodes.get(0).member().isHealthy());
+            RollbackDetectorFixture restored = createNode(victim.member(), cluster, "restored");
             nodes.set(1, restored);
             victim.close();
             restored.start();
-            awaitSeen(restored);
+            awaitMarkCurrent(restored);
 
-            for (WatchingNode each : nodes) {
-                DataLoss told = Await.until(
-                        "it is told", SOON, each::look, loss -> loss.members().containsKey(id));
-                assertEquals(Optional.empty(), told.cluster(), "the others have it all");
-                assertEquals(1, told.members().size(), told.toString());
+            for (RollbackDetectorFixture node : nodes) {
+                DataLoss reported = Await.until(
+                        "it is told",
+                        TIMEOUT,
+                        node::evaluate,
+                        loss -> loss.members().containsKey(id));
+                assertEquals(Optional.empty(), reported.cluster(), "the others have it all");
+                assertEquals(1, reported.members().size(), reported.toString());
             }
         }
     }
 
     @Test
-    void aClusterThatHasLostWhatWasCommittedIsToldByAll() throws Exception {
+    void evaluate_committedWritesLost_allAgentsReportLoss() throws Exception {
         try (LocalCluster cluster = LocalCluster.plain(3)) {
-            watch(cluster);
-            WatchingNode victim = nodes.get(1);
-            WatchingNode observing = nodes.get(2);
+            createNodes(cluster);
+            RollbackDetectorFixture victim = nodes.get(1);
+            RollbackDetectorFixture observerNode = nodes.get(2);
             DataDirectorySnapshot disk =
                     new DataDirectorySnapshot(victim.member().dataDirectory());
             // The agent must know which members to ask while its own is down.
-            observing.look();
-            observing.member().kill();
+            observerNode.evaluate();
+            observerNode.member().kill();
             victim.member().kill();
             disk.save();
             victim.start();
             write(cluster.createMember(1));
-            long committed = connections.to(victim.member()).status(SOON).raftIndex();
-            Await.until("that was seen", SOON, () -> {
-                assertEquals(DataLoss.NONE, observing.look());
-                return observing.remembered().cluster().index() >= committed;
+            long committed = connections.to(victim.member()).status(TIMEOUT).raftIndex();
+            Await.until("that was seen", TIMEOUT, () -> {
+                assertEquals(DataLoss.NONE, observerNode.evaluate());
+                return observerNode.persistedState().clusterMark().index() >= committed;
             });
             nodes.get(0).member().kill();
             victim.member().kill();
             disk.restore();
             victim.start();
-            observing.start();
+            observerNode.start();
 
             Await.until(
                     "a check on demand finds it by itself",
-                    SOON,
-                    observing::recheck,
+                    TIMEOUT,
+                    observerNode::recheck,
                     loss -> loss.cluster().isPresent());
-            for (WatchingNode each : List.of(observing, victim)) {
+            for (RollbackDetectorFixture node : List.of(observerNode, victim)) {
                 DataLoss loss = Await.until(
-                        "it is told", SOON, each::look, told -> told.cluster().isPresent());
+                        "it is told",
+                        TIMEOUT,
+                        node::evaluate,
+                        reported -> reported.cluster().isPresent());
                 assertTrue(
                         loss.cluster()
                                 .orElseThrow()
-                                .contains("host of " + observing.member().name()),
+                                .contains("host of " + observerNode.member().name()),
                         loss.toString());
             }
         }
     }
 
     @Test
-    void anAgentThatWasToldTheEndpointOfAnotherHostSaysNothingOfThatMember(LocalCluster cluster) throws Exception {
-        watch(cluster);
-        WatchingNode own = nodes.get(1);
-        EtcdProcess here = nodes.get(0).member();
-        awaitSeen(own);
-        try (WatchingNode misled = WatchingNode.misled(
-                        here, own.member(), true, cluster.endpoints(), connections, inDirectory("misled"));
-                WatchingNode silent = WatchingNode.misled(
-                        here, own.member(), false, cluster.endpoints(), connections, inDirectory("silent"))) {
+    void evaluate_wrongEndpoint_doesNotTrackRemoteMember(LocalCluster cluster) throws Exception {
+        createNodes(cluster);
+        RollbackDetectorFixture remoteNode = nodes.get(1);
+        EtcdProcess localMember = nodes.get(0).member();
+        awaitMarkCurrent(remoteNode);
+        try (RollbackDetectorFixture misconfigured = RollbackDetectorFixture.misconfigured(
+                        localMember,
+                        remoteNode.member(),
+                        true,
+                        cluster.endpoints(),
+                        connections,
+                        createDirectory("misled"));
+                RollbackDetectorFixture withoutLog = RollbackDetectorFixture.misconfigured(
+                        localMember,
+                        remoteNode.member(),
+                        false,
+                        cluster.endpoints(),
+                        connections,
+                        createDirectory("silent"))) {
             write(cluster.createMember(1));
             // A wrong mark would be written at the second check, or at the third if the log is silent.
-            for (int look = 0; look < 4; look++) {
-                misled.look();
-                silent.look();
-                assertEquals(DataLoss.NONE, own.look());
+            for (int round = 0; round < 4; round++) {
+                misconfigured.evaluate();
+                withoutLog.evaluate();
+                assertEquals(DataLoss.NONE, remoteNode.evaluate());
             }
-            assertTrue(misled.own().index() > 0, "it follows the member beside it, as raft names it");
-            assertNull(silent.remembered().memberId());
+            assertTrue(misconfigured.localMark().index() > 0, "it follows the member beside it, as raft names it");
+            assertNull(withoutLog.persistedState().memberId());
         }
     }
 
-    private Path inDirectory(String name) throws Exception {
+    private Path createDirectory(String name) throws Exception {
         return Files.createDirectories(directory.resolve(name));
     }
 
-    private void write(EtcdProcess through) {
+    private void write(EtcdProcess member) {
         for (int i = 0; i < 100; i++) {
             String key = "/lost/" + i;
             Await.until(
                     "a write is acknowledged",
-                    SOON,
+                    TIMEOUT,
                     () -> connections
-                            .to(through)
+                            .to(member)
                             .commit(Transaction.begin().put(key, "x"), Duration.ofSeconds(5))
                             .succeeded());
         }
     }
 
     /** Waits until the agent has seen the member at least at its present index. */
-    private void awaitSeen(WatchingNode node) {
-        Await.until("its process serves", SOON, () -> node.member().isHealthy());
-        Mark now = Await.until(
+    private void awaitMarkCurrent(RollbackDetectorFixture node) {
+        Await.until("its process serves", TIMEOUT, () -> node.member().isHealthy());
+        Mark currentMark = Await.until(
                 "it tells its index",
-                SOON,
-                () -> new Mark(0, connections.to(node.member()).status(SOON).raftIndex(), ""),
+                TIMEOUT,
+                () -> new Mark(0, connections.to(node.member()).status(TIMEOUT).raftIndex(), ""),
                 mark -> mark.index() > 0);
-        Await.until("it was seen", SOON, () -> {
-            node.look();
-            return !node.own().lacks(now);
+        Await.until("it was seen", TIMEOUT, () -> {
+            node.evaluate();
+            return !node.localMark().isMissingEntriesOf(currentMark);
         });
     }
 }

@@ -2,7 +2,7 @@ package io.etcdagent.daemon.cluster;
 
 import io.etcdagent.daemon.cluster.ClusterProbe.BootstrapPeers;
 import io.etcdagent.daemon.cluster.ClusterView.DataLoss;
-import io.etcdagent.daemon.cluster.HealthReporter.OtherReasons;
+import io.etcdagent.daemon.cluster.HealthReporter.AdditionalReasons;
 import io.etcdagent.daemon.etcd.EtcdConnections;
 import io.etcdagent.daemon.testing.TestConnections;
 import io.etcdagent.daemon.time.SystemTime;
@@ -24,11 +24,11 @@ public final class TestObserver implements AutoCloseable {
     private final ExecutorService executor = Executors.newFixedThreadPool(6);
     private final ClusterProbe probe;
 
-    private TestObserver(EtcdConnections connections, EtcdProcess beside, Path stateDirectory) {
+    private TestObserver(EtcdConnections connections, EtcdProcess member, Path stateDirectory) {
         this.connections = connections;
         this.probe = new ClusterProbe(
                 connections,
-                beside.clientUrl(),
+                member.clientUrl(),
                 new MemberCache(stateDirectory, new SystemTime()),
                 executor,
                 new SystemTime(),
@@ -36,12 +36,12 @@ public final class TestObserver implements AutoCloseable {
                 BootstrapPeers.NONE);
     }
 
-    public static TestObserver beside(EtcdProcess member, Path stateDirectory) {
+    public static TestObserver member(EtcdProcess member, Path stateDirectory) {
         return new TestObserver(TestConnections.plain(), member, stateDirectory);
     }
 
     /** An observer that uses these connections, and closes them. */
-    public static TestObserver beside(EtcdProcess member, EtcdConnections connections, Path stateDirectory) {
+    public static TestObserver member(EtcdProcess member, EtcdConnections connections, Path stateDirectory) {
         return new TestObserver(connections, member, stateDirectory);
     }
 
@@ -54,16 +54,16 @@ public final class TestObserver implements AutoCloseable {
     }
 
     /** A check that no election and no stalled member has disturbed. */
-    ClusterView observeWhole(Duration within) {
+    ClusterView awaitConfirmedView(Duration timeout) {
         return Await.until(
                 "the cluster is seen whole",
-                within,
+                timeout,
                 this::observe,
-                seen -> !seen.listStale() && seen.local().isPresent());
+                view -> !view.isListStale() && view.localId().isPresent());
     }
 
     /** The health report for an observation, with a unit whose state is unknown. */
-    static HealthReport report(ClusterView seen) {
+    static HealthReport report(ClusterView view) {
         return new HealthReporter(
                         new NodeIdentity(
                                 "host1",
@@ -73,9 +73,9 @@ public final class TestObserver implements AutoCloseable {
                                 ManualCommands.systemd("etcd.service")),
                         Duration.ofSeconds(30))
                 .report(
-                        new HealthObservation(seen, Optional.empty(), Optional.of("not asked"), Instant.EPOCH),
+                        new HealthObservation(view, Optional.empty(), Optional.of("not asked"), Instant.EPOCH),
                         Duration.ZERO,
-                        OtherReasons.NONE);
+                        AdditionalReasons.NONE);
     }
 
     @Override

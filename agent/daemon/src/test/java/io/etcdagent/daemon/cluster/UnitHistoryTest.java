@@ -4,7 +4,7 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import io.etcdagent.daemon.cluster.UnitHistory.OwnOperation;
+import io.etcdagent.daemon.cluster.UnitHistory.LastOperation;
 import io.etcdagent.daemon.testing.TestTime;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.daemon.unit.ManualCommands;
@@ -32,138 +32,138 @@ class UnitHistoryTest {
     Path directory;
 
     private Instant now = NOON;
-    private String boot = "boot 1";
-    private Optional<OwnOperation> work = Optional.empty();
+    private String bootId = "boot 1";
+    private Optional<LastOperation> lastOperation = Optional.empty();
 
-    private final Time settable = new TestTime(() -> 0, () -> now);
+    private final Time time = new TestTime(() -> 0, () -> now);
 
     @Test
-    void theFirstLookEverReportsNothing() {
-        UnitHistory runs = open();
-        runs.see(active("A"));
+    void update_firstObservation_reportsNothing() {
+        UnitHistory history = open();
+        history.update(active("A"));
 
-        assertEquals(Optional.empty(), runs.foreign());
+        assertEquals(Optional.empty(), history.externalChange());
     }
 
     @Test
-    void aRestartByHandIsReportedOnceAndToldFromThenOn() {
-        UnitHistory runs = open();
-        runs.see(active("A"));
-        runs.see(active("B"));
-        ExternalChange told = runs.foreign().orElseThrow();
+    void update_manualRestart_reportsOnceAndRetainsChange() {
+        UnitHistory history = open();
+        history.update(active("A"));
+        history.update(active("B"));
+        ExternalChange change = history.externalChange().orElseThrow();
         now = NOON.plusSeconds(60);
-        runs.see(active("B"));
+        history.update(active("B"));
 
-        assertEquals(ExternalChangeKind.RESTARTED, told.kind());
-        assertEquals("2026-11-23T12:00:00Z", told.detectedAt());
+        assertEquals(ExternalChangeKind.RESTARTED, change.kind());
+        assertEquals("2026-11-23T12:00:00Z", change.detectedAt());
         assertEquals(
                 "etcd.service of the local member on host1 was restarted, but not by this agent: by hand, by a"
                         + " package, or because etcd exited; see: etcd-agentctl status; journalctl -u etcd.service -n"
                         + " 50",
-                told.message());
-        assertEquals(Optional.of(told), runs.foreign());
+                change.message());
+        assertEquals(Optional.of(change), history.externalChange());
     }
 
     @Test
-    void whatHappenedWhileNoAgentRanIsReportedAtTheFirstLook() {
-        open().see(active("A"));
+    void update_changeWhileAgentWasDown_isReported() {
+        open().update(active("A"));
 
-        UnitHistory next = open();
-        next.see(active("B"));
-        assertEquals(ExternalChangeKind.RESTARTED, kind(next));
+        UnitHistory restarted = open();
+        restarted.update(active("B"));
+        assertEquals(ExternalChangeKind.RESTARTED, kind(restarted));
 
-        boot = "boot 2";
+        bootId = "boot 2";
         UnitHistory rebooted = open();
-        rebooted.see(active("C"));
+        rebooted.update(active("C"));
         assertEquals(ExternalChangeKind.REBOOTED, kind(rebooted));
     }
 
     @Test
-    void aStartOfTheAgentsOwnIsNotForeignButTheEndBeforeItIs() {
-        open().see(active("A"));
+    void aboutToStart_reportsPrecedingStopButNotStart() {
+        open().update(active("A"));
 
-        UnitHistory next = open();
-        next.aboutToStart(down(Optional.of("A")));
-        ExternalChange ended = next.foreign().orElseThrow();
-        next.see(active("B"));
+        UnitHistory restarted = open();
+        restarted.aboutToStart(down(Optional.of("A")));
+        ExternalChange stop = restarted.externalChange().orElseThrow();
+        restarted.update(active("B"));
 
-        assertEquals(ExternalChangeKind.STOPPED, ended.kind());
-        assertEquals(Optional.of(ended), next.foreign());
-        next.see(active("C"));
-        assertEquals(ExternalChangeKind.RESTARTED, kind(next), "only the first run is its own");
+        assertEquals(ExternalChangeKind.STOPPED, stop.kind());
+        assertEquals(Optional.of(stop), restarted.externalChange());
+        restarted.update(active("C"));
+        assertEquals(ExternalChangeKind.RESTARTED, kind(restarted), "only the first run is its own");
     }
 
     @Test
-    void theAgentsOwnFirstStartIsNoNews() {
-        UnitHistory runs = open();
-        runs.aboutToStart(down(Optional.empty()));
-        runs.see(active("A"));
+    void aboutToStart_firstStart_reportsNothing() {
+        UnitHistory history = open();
+        history.aboutToStart(down(Optional.empty()));
+        history.update(active("A"));
 
-        assertEquals(Optional.empty(), runs.foreign());
+        assertEquals(Optional.empty(), history.externalChange());
     }
 
     @Test
-    void aForeignChangeIsToldForADayAndOverRestartsOfTheAgent() {
+    void externalChange_isRetainedForOneDayAcrossRestarts() {
         UnitHistory before = open();
-        before.see(active("A"));
-        before.see(active("B"));
+        before.update(active("A"));
+        before.update(active("B"));
 
-        UnitHistory runs = open();
-        assertEquals(ExternalChangeKind.RESTARTED, kind(runs), "before its first look too");
+        UnitHistory history = open();
+        assertEquals(ExternalChangeKind.RESTARTED, kind(history), "before its first look too");
         now = NOON.plus(Duration.ofHours(24)).minusSeconds(1);
-        runs.see(active("B"));
-        assertTrue(runs.foreign().isPresent());
+        history.update(active("B"));
+        assertTrue(history.externalChange().isPresent());
 
         now = NOON.plus(Duration.ofHours(24));
-        runs.see(active("B"));
-        assertEquals(Optional.empty(), runs.foreign());
+        history.update(active("B"));
+        assertEquals(Optional.empty(), history.externalChange());
     }
 
     @Test
-    void aLookThatShowsNothingToCompareByChangesNothing() {
-        UnitHistory runs = open();
-        runs.see(active("A"));
-        runs.see(state(ActiveState.UNKNOWN, Optional.of("B")));
-        runs.see(state(ActiveState.ACTIVE, Optional.empty()));
-        assertEquals(Optional.empty(), runs.foreign());
+    void update_unknownStateOrInvocation_isIgnored() {
+        UnitHistory history = open();
+        history.update(active("A"));
+        history.update(unitState(ActiveState.UNKNOWN, Optional.of("B")));
+        history.update(unitState(ActiveState.ACTIVE, Optional.empty()));
+        assertEquals(Optional.empty(), history.externalChange());
 
-        runs.see(active("B"));
-        assertEquals(ExternalChangeKind.RESTARTED, kind(runs));
+        history.update(active("B"));
+        assertEquals(ExternalChangeKind.RESTARTED, kind(history));
     }
 
     @Test
-    void systemdForgetsTheRunOfAUnitThatIsDownAndThisAgentDoesNot() {
-        UnitHistory runs = open();
-        runs.see(active("A"));
-        runs.see(down(Optional.empty()));
-        assertEquals(ExternalChangeKind.STOPPED, kind(runs));
+    void update_systemdForgotInvocation_usesPersistedId() {
+        UnitHistory history = open();
+        history.update(active("A"));
+        history.update(down(Optional.empty()));
+        assertEquals(ExternalChangeKind.STOPPED, kind(history));
 
-        work = Optional.of(new OwnOperation(
+        lastOperation = Optional.of(new LastOperation(
                 "op-1", OperationKind.RESTART, OperationState.SUCCEEDED, Phase.CLEANUP, Optional.of("A")));
-        runs.see(active("B"));
-        assertEquals(ExternalChangeKind.STOPPED, kind(runs), "the run after the one that we were to stop is ours");
+        history.update(active("B"));
+        assertEquals(ExternalChangeKind.STOPPED, kind(history), "the run after the one that we were to stop is ours");
     }
 
     @Test
-    void aFileWhoseDateMakesNoSenseIsMovedAsideAndCountsAsNone() throws IOException {
+    void open_malformedTimestamp_movesFileAside() throws IOException {
         Files.writeString(
                 file(),
                 "{\"version\":1,\"run\":{\"bootId\":\"b\",\"running\":true},"
                         + "\"foreign\":{\"kind\":\"restarted\",\"detectedAt\":\"today\",\"message\":\"m\"}}");
 
-        UnitHistory runs = open();
-        runs.see(active("B"));
+        UnitHistory history = open();
+        history.update(active("B"));
 
-        assertEquals(Optional.empty(), runs.foreign());
+        assertEquals(Optional.empty(), history.externalChange());
         assertTrue(Files.exists(directory.resolve("runs.json.unreadable-1")));
     }
 
     @Test
-    void aLookThatShowsNoChangeIsNotWritten() throws IOException {
-        UnitHistory runs = open();
-        runs.see(active("A"));
+    void update_noChange_doesNotWriteFile() throws IOException {
+        UnitHistory history = open();
+        history.update(active("A"));
         Files.delete(file());
-        runs.see(active("A"));
+        history.update(active("A"));
 
         assertFalse(Files.exists(file()));
     }
@@ -172,29 +172,29 @@ class UnitHistoryTest {
         return new UnitHistory(
                 directory,
                 new NodeIdentity("host1", "test", "etcd.service", "systemd", ManualCommands.systemd("etcd.service")),
-                new MemberCache(directory, settable),
-                () -> boot,
-                () -> work,
-                settable);
+                new MemberCache(directory, time),
+                () -> bootId,
+                () -> lastOperation,
+                time);
     }
 
     private Path file() {
         return directory.resolve("runs.json");
     }
 
-    private static ExternalChangeKind kind(UnitHistory runs) {
-        return runs.foreign().orElseThrow().kind();
+    private static ExternalChangeKind kind(UnitHistory history) {
+        return history.externalChange().orElseThrow().kind();
     }
 
     private static UnitState active(String invocation) {
-        return state(ActiveState.ACTIVE, Optional.of(invocation));
+        return unitState(ActiveState.ACTIVE, Optional.of(invocation));
     }
 
     private static UnitState down(Optional<String> invocation) {
-        return state(ActiveState.INACTIVE, invocation);
+        return unitState(ActiveState.INACTIVE, invocation);
     }
 
-    private static UnitState state(ActiveState active, Optional<String> invocation) {
+    private static UnitState unitState(ActiveState active, Optional<String> invocation) {
         return new UnitState(active, "", invocation, Optional.empty(), 0, "success", 0, 0);
     }
 }

@@ -57,7 +57,7 @@ final class BreakableCluster implements AutoCloseable {
         this.other = cluster.leader();
         EtcdProcess member = others(other).get(0);
         this.broken = new BrokenMember(member, directory);
-        this.observer = TestObserver.beside(member, connections, broken.state());
+        this.observer = TestObserver.member(member, connections, broken.state());
         // The agent must know its member before it breaks.
         look();
         member.stop();

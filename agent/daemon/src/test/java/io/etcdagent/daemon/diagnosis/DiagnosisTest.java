@@ -86,7 +86,7 @@ final class DiagnosisTest {
         FindingView cause = cause(assertFound(
                 "lost-writes", cluster().cluster(sample -> sample.rolledBack(1).lostWrites("Writes were lost."))));
 
-        assertTrue(cause.nextSteps().get(0).contains(RollbackDetector.ACCEPT), cause::toString);
+        assertTrue(cause.nextSteps().get(0).contains(RollbackDetector.ACCEPT_COMMAND), cause::toString);
     }
 
     @Test
@@ -371,12 +371,12 @@ final class DiagnosisTest {
 
     @Test
     void aLostDiskAndARolledBackMemberDoNotWaitForEachOther() {
-        assertTrue(stepsForLostDisk(cluster -> cluster.rolledBack(3)).contains(RollbackDetector.ACCEPT));
+        assertTrue(stepsForLostDisk(cluster -> cluster.rolledBack(3)).contains(RollbackDetector.ACCEPT_COMMAND));
 
         String steps = steps(assertFound(
                 "rolled-back",
                 down(RUNNING).cluster(cluster -> cluster.alive(1).rolledBack(1).silent(3))));
-        assertTrue(steps.contains(RollbackDetector.ACCEPT), steps);
+        assertTrue(steps.contains(RollbackDetector.ACCEPT_COMMAND), steps);
         assertFalse(steps.contains("systemctl stop"), "the quorum depends on this member");
     }
 

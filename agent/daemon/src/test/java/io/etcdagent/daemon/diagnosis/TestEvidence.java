@@ -3,7 +3,7 @@ package io.etcdagent.daemon.diagnosis;
 import io.etcdagent.daemon.cluster.HealthObservation;
 import io.etcdagent.daemon.cluster.NodeIdentity;
 import io.etcdagent.daemon.cluster.RollbackDetector.Mark;
-import io.etcdagent.daemon.cluster.UnitHistory.OwnOperation;
+import io.etcdagent.daemon.cluster.UnitHistory.LastOperation;
 import io.etcdagent.daemon.diagnosis.DiskEvidence.State;
 import io.etcdagent.daemon.discovery.EtcdSettings;
 import io.etcdagent.daemon.discovery.LocalMember;
@@ -39,7 +39,7 @@ final class TestEvidence {
     private Optional<String> unitFailure = Optional.empty();
     private Optional<DiskEvidence> disk = Optional.of(disk(State.HOLDS_FILES, 3, OptionalLong.of(100), MUCH));
     private Optional<CertificateFacts> certificate = Optional.empty();
-    private Optional<OwnOperation> work = Optional.empty();
+    private Optional<LastOperation> work = Optional.empty();
     private Map<MemberId, Mark> marks = Map.of();
     private final Map<String, String> values = new HashMap<>(Map.of(
             "name",
@@ -128,12 +128,12 @@ final class TestEvidence {
 
     TestEvidence keptDown() {
         work = Optional.of(
-                new OwnOperation("op-1", OperationKind.STOP, OperationState.RUNNING, Phase.HOOK, Optional.of("run")));
+                new LastOperation("op-1", OperationKind.STOP, OperationState.RUNNING, Phase.HOOK, Optional.of("run")));
         return this;
     }
 
     TestEvidence restarting() {
-        work = Optional.of(new OwnOperation(
+        work = Optional.of(new LastOperation(
                 "op-1", OperationKind.RESTART, OperationState.RUNNING, Phase.VERIFY, Optional.of("run")));
         return this;
     }

@@ -40,7 +40,7 @@ class DiskSpaceGateTest {
                 DiskSpaceGate.forLocalMember(cluster, freeBytes, OVERRIDE).passed());
         assertEquals(
                 passes,
-                DiskSpaceGate.underAlarm(cluster.of(id(1)).orElseThrow(), false, freeBytes)
+                DiskSpaceGate.underAlarm(cluster.observation(id(1)).orElseThrow(), false, freeBytes)
                         .passed());
     }
 
@@ -61,7 +61,7 @@ class DiskSpaceGateTest {
 
         assertFalse(DiskSpaceGate.forLocalMember(cluster, unknown, Set.of()).passed());
         assertTrue(DiskSpaceGate.forLocalMember(cluster, unknown, OVERRIDE).passed());
-        assertFalse(DiskSpaceGate.underAlarm(cluster.of(id(2)).orElseThrow(), false, unknown)
+        assertFalse(DiskSpaceGate.underAlarm(cluster.observation(id(2)).orElseThrow(), false, unknown)
                 .passed());
     }
 }

@@ -235,7 +235,7 @@ class StopGatesTest extends GateTable {
                 "cluster-reachable",
                 "The local endpoint is served by member 8000000000000009 of cluster bad, but this agent belongs to"
                         + " cluster " + SampleCluster.CLUSTER.hex() + ", according to /state/members.json.",
-                RollbackDetector.ACCEPT);
+                RollbackDetector.ACCEPT_COMMAND);
         assertSays(
                 three().configured(Optional.of(configured("m2", Optional.empty()))),
                 "same-member",

@@ -189,7 +189,7 @@ class ReplacementPlanTest {
         return SampleCluster.of(3)
                 .runs(number, version)
                 .cluster()
-                .of(Seen.id(number))
+                .observation(Seen.id(number))
                 .orElseThrow();
     }
 }

@@ -543,7 +543,7 @@ final class HostPreflightIT {
         variables.put("ETCD_PEER_TRUSTED_CA_FILE", authority.ca().toString());
         variables.put("ETCD_PEER_CERT_FILE", "peer.pem");
         variables.put("ETCD_PEER_KEY_FILE", "peer-key.pem");
-        ClusterView unknown = MemberCache.savedView(directory, new SystemTime());
+        ClusterView unknown = MemberCache.loadView(directory, new SystemTime());
 
         for (IssuedCertificate invalid : List.of(
                 authority.issueExpired("expired", LOOPBACK),

@@ -136,7 +136,7 @@ class SafetyRulesTest {
             new Rule(
                     "a fresh look is one that began after the question",
                     Simulation.AGENTS,
-                    new Change("cluster/HealthMonitor", "needed = begun + 1;", "needed = begun;")),
+                    new Change("cluster/HealthMonitor", "sequence = lastStarted + 1;", "sequence = lastStarted;")),
             new Rule(
                     "an agent that comes back starts etcd even if it runs",
                     Simulation.RARE_TROUBLE,

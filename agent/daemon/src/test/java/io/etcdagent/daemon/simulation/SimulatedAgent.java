@@ -109,7 +109,7 @@ final class SimulatedAgent {
             SimulatedEtcd etcd,
             SimulatedUnit unit,
             Hooks steps,
-            UnitHistory.Boot boot,
+            UnitHistory.BootIdSource boot,
             SimulatedDisk disk,
             MemberCache memberCache) {
         this.time = time;
@@ -146,13 +146,13 @@ final class SimulatedAgent {
         registry = new AgentRegistry(shared, KEYS, CALL, this::registration, time);
 
         OtherClusters otherClusters = new OtherClusters(
-                connections, List.of(), this::cluster, anotherCluster -> {}, health::freshOrBlind, time);
+                connections, List.of(), this::cluster, anotherCluster -> {}, health::refreshOrUnknown, time);
         Dependencies dependencies = new Dependencies(
                 unit,
                 unit::preflight,
                 steps,
                 boot,
-                health::freshOrBlind,
+                health::refreshOrUnknown,
                 lock,
                 record,
                 disk,
@@ -165,7 +165,7 @@ final class SimulatedAgent {
                         new Diagnostics(
                                 identity,
                                 unit,
-                                health::freshOrBlind,
+                                health::refreshOrUnknown,
                                 Optional::empty,
                                 disk::lastOperation,
                                 new DiskReader(LockTable.ofKernel(), time::nanos),
@@ -248,8 +248,8 @@ final class SimulatedAgent {
     /** Called for each request to etcd. The result stays the same until the next check. */
     private List<EtcdConnection> othersFirst() {
         ClusterView seen = cluster();
-        if (seen.atNanos() != othersAsOf) {
-            othersAsOf = seen.atNanos();
+        if (seen.observedAtNanos() != othersAsOf) {
+            othersAsOf = seen.observedAtNanos();
             others = seen.endpointsOthersFirst(endpoint).stream()
                     .map(connections::to)
                     .toList();
@@ -263,7 +263,7 @@ final class SimulatedAgent {
 
     private Optional<ConfiguredMember> configured() {
         return Optional.of(
-                new ConfiguredMember(host, List.of(peerUrl), cluster().local()));
+                new ConfiguredMember(host, List.of(peerUrl), cluster().localId()));
     }
 
     private Optional<AgentView> registration() {

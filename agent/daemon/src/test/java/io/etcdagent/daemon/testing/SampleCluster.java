@@ -1,8 +1,8 @@
 package io.etcdagent.daemon.testing;
 
 import io.etcdagent.daemon.cluster.ClusterView;
+import io.etcdagent.daemon.cluster.ClusterView.ClusterMismatch;
 import io.etcdagent.daemon.cluster.ClusterView.DataLoss;
-import io.etcdagent.daemon.cluster.ClusterView.ForeignCluster;
 import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.cluster.HealthObservation;
 import io.etcdagent.daemon.cluster.Liveness;
@@ -98,7 +98,7 @@ public final class SampleCluster {
     private Optional<MemberId> local = Optional.of(id(1));
     private boolean listKnown = true;
     private Duration listAge = Duration.ZERO;
-    private Optional<ForeignCluster> foreign = Optional.empty();
+    private Optional<ClusterMismatch> foreign = Optional.empty();
     private Optional<UnitState> unit = Optional.of(unit(UnitState.ActiveState.ACTIVE, Optional.of("run-2")));
     private LockState lock = new LockState.Held(Duration.ofSeconds(20), Duration.ofSeconds(10));
     private RecordState record = new RecordState.None();
@@ -279,7 +279,7 @@ public final class SampleCluster {
 
     /** A member of that cluster answers at the local endpoint instead of m1. */
     public SampleCluster servedBy(MemberId other, ClusterId cluster) {
-        foreign = Optional.of(new ForeignCluster(CLUSTER, other, cluster, Path.of("/state/members.json")));
+        foreign = Optional.of(new ClusterMismatch(CLUSTER, other, cluster, Path.of("/state/members.json")));
         return silent(1);
     }
 

@@ -47,7 +47,7 @@ public final class Seen {
     }
 
     private static MemberObservation in(SampleCluster cluster, int number) {
-        return cluster.cluster().of(id(number)).orElseThrow();
+        return cluster.cluster().observation(id(number)).orElseThrow();
     }
 
     /** All observations together, as the agent of that member sees them. */

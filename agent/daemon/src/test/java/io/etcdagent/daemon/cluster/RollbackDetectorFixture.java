@@ -2,8 +2,8 @@ package io.etcdagent.daemon.cluster;
 
 import io.etcdagent.daemon.cluster.ClusterView.DataLoss;
 import io.etcdagent.daemon.cluster.RollbackDetector.Mark;
+import io.etcdagent.daemon.cluster.RollbackDetector.PersistedState;
 import io.etcdagent.daemon.cluster.RollbackDetector.RaftStart;
-import io.etcdagent.daemon.cluster.RollbackDetector.Remembered;
 import io.etcdagent.daemon.etcd.EtcdConnection;
 import io.etcdagent.daemon.etcd.EtcdFailover;
 import io.etcdagent.daemon.etcd.MemberId;
@@ -26,32 +26,32 @@ import java.util.List;
 import java.util.Optional;
 
 /** Everything that an agent needs to detect rollbacks, next to a real member. It checks when the test says so. */
-final class WatchingNode implements AutoCloseable {
+final class RollbackDetectorFixture implements AutoCloseable {
 
-    static final String KEYS = "/test/high-water/";
+    static final String KEY_PREFIX = "/test/high-water/";
 
     private final EtcdProcess member;
     private final TestObserver observer;
     private final RollbackDetector detector;
     private final EtcdFailover etcd;
     private final Path file;
-    private long logBegin;
-    private Duration skipped = Duration.ZERO;
+    private long logOffset;
+    private Duration clockOffset = Duration.ZERO;
 
-    WatchingNode(EtcdProcess member, List<URI> endpoints, TestConnections connections, Path directory) {
+    RollbackDetectorFixture(EtcdProcess member, List<URI> endpoints, TestConnections connections, Path directory) {
         this(member, member, true, endpoints, connections, directory);
     }
 
-    private WatchingNode(
+    private RollbackDetectorFixture(
             EtcdProcess member,
-            EtcdProcess local,
-            boolean logs,
+            EtcdProcess endpointMember,
+            boolean logAvailable,
             List<URI> endpoints,
             TestConnections connections,
             Path directory) {
         this.member = member;
-        this.logBegin = logs ? 0 : Long.MAX_VALUE;
-        observer = TestObserver.beside(local, directory);
+        this.logOffset = logAvailable ? 0 : Long.MAX_VALUE;
+        observer = TestObserver.member(endpointMember, directory);
         etcd = new EtcdFailover(
                 () -> endpoints.stream().<EtcdConnection>map(connections::to).toList(),
                 Duration.ofSeconds(2),
@@ -59,23 +59,23 @@ final class WatchingNode implements AutoCloseable {
         file = directory.resolve("high-water.json");
         detector = new RollbackDetector(
                 directory,
-                new TestUnit(this::state, run -> log()),
-                answering -> !answering.name().equals(member.name()),
+                new TestUnit(this::unitState, invocationId -> log()),
+                candidate -> !candidate.name().equals(member.name()),
                 connections,
-                KEYS,
+                KEY_PREFIX,
                 "host of " + member.name(),
-                new TestTime(() -> System.nanoTime() + skipped.toNanos()));
+                new TestTime(() -> System.nanoTime() + clockOffset.toNanos()));
     }
 
     /** Next to a member, but configured with the endpoint of another one. Its etcd may log nothing about its start. */
-    static WatchingNode misled(
+    static RollbackDetectorFixture misconfigured(
             EtcdProcess member,
-            EtcdProcess told,
-            boolean logs,
+            EtcdProcess endpointMember,
+            boolean logAvailable,
             List<URI> endpoints,
             TestConnections connections,
             Path directory) {
-        return new WatchingNode(member, told, logs, endpoints, connections, directory);
+        return new RollbackDetectorFixture(member, endpointMember, logAvailable, endpoints, connections, directory);
     }
 
     EtcdProcess member() {
@@ -87,50 +87,50 @@ final class WatchingNode implements AutoCloseable {
     }
 
     void start() {
-        beginRun();
+        beginInvocation();
         member.start();
     }
 
     /** Everything that the member logs from now on belongs to another run. */
-    void beginRun() {
+    void beginInvocation() {
         try {
-            logBegin = Files.size(member.logFile());
+            logOffset = Files.size(member.logFile());
         } catch (IOException e) {
             throw new UncheckedIOException(e);
         }
     }
 
-    DataLoss look() throws InterruptedException {
-        Optional<UnitState> state = Optional.of(state());
-        detector.look(new HealthObservation(observer.observe(), state, Optional.empty(), Instant.now()), etcd);
+    DataLoss evaluate() throws InterruptedException {
+        Optional<UnitState> unitState = Optional.of(unitState());
+        detector.evaluate(new HealthObservation(observer.observe(), unitState, Optional.empty(), Instant.now()), etcd);
         // The agent publishes some things only now and then. This makes it publish them at the next check.
-        skipped = skipped.plusMinutes(2);
+        clockOffset = clockOffset.plusMinutes(2);
         return detector.losses();
     }
 
     /** What a caller is told, without a round of the detector. */
     DataLoss recheck() throws InterruptedException {
-        return detector.recheck(observer.observe()).loss();
+        return detector.recheck(observer.observe()).dataLoss();
     }
 
     /** How far its own member has certainly got. */
-    Mark own() throws IOException, MalformedMessageException {
-        Remembered now = remembered();
-        return id().hex().equals(now.memberId()) ? now.own() : Mark.NONE;
+    Mark localMark() throws IOException, MalformedMessageException {
+        PersistedState persisted = persistedState();
+        return id().hex().equals(persisted.memberId()) ? persisted.localMark() : Mark.NONE;
     }
 
     /** What it wrote down at its last check. */
-    Remembered remembered() throws IOException, MalformedMessageException {
-        return Messages.read(Files.readAllBytes(file), Remembered.class);
+    PersistedState persistedState() throws IOException, MalformedMessageException {
+        return Messages.read(Files.readAllBytes(file), PersistedState.class);
     }
 
     /** What raft logged at the start of the present run, if anything. */
-    Optional<RaftStart> saidAtStart() {
-        return RaftStart.in(log());
+    Optional<RaftStart> raftStart() {
+        return RaftStart.findLast(log());
     }
 
     /** The state of the member's process. Its runs are distinguished by their pids. */
-    private UnitState state() {
+    private UnitState unitState() {
         UnitState.ActiveState active =
                 member.isRunning() ? UnitState.ActiveState.ACTIVE : UnitState.ActiveState.INACTIVE;
         return new UnitState(
@@ -146,9 +146,9 @@ final class WatchingNode implements AutoCloseable {
 
     private List<String> log() {
         try {
-            byte[] all = Files.readAllBytes(member.logFile());
-            int from = Math.toIntExact(Math.min(logBegin, all.length));
-            return new String(all, from, all.length - from, StandardCharsets.UTF_8)
+            byte[] bytes = Files.readAllBytes(member.logFile());
+            int offset = Math.toIntExact(Math.min(logOffset, bytes.length));
+            return new String(bytes, offset, bytes.length - offset, StandardCharsets.UTF_8)
                     .lines()
                     .toList();
         } catch (IOException e) {
