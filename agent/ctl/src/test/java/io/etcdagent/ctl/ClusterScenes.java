@@ -30,10 +30,10 @@ import static io.etcdagent.protocol.Phase.MOVE_ASIDE;
 import static io.etcdagent.protocol.Phase.QUEUE;
 import static io.etcdagent.protocol.Phase.REMOVE;
 import static io.etcdagent.protocol.Phase.STOP;
-import static io.etcdagent.protocol.client.ScriptedAgent.brokenLines;
-import static io.etcdagent.protocol.client.ScriptedAgent.json;
-import static io.etcdagent.protocol.client.ScriptedAgent.lines;
-import static io.etcdagent.protocol.client.ScriptedAgent.raw;
+import static io.etcdagent.protocol.client.FakeAgent.json;
+import static io.etcdagent.protocol.client.FakeAgent.lines;
+import static io.etcdagent.protocol.client.FakeAgent.raw;
+import static io.etcdagent.protocol.client.FakeAgent.truncatedLines;
 
 import io.etcdagent.protocol.AcceptedRollback;
 import io.etcdagent.protocol.AgentsView;
@@ -70,7 +70,7 @@ import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.protocol.RolloutView.RolloutMemberState;
 import io.etcdagent.protocol.RolloutView.RolloutPause;
 import io.etcdagent.protocol.Verdict;
-import io.etcdagent.protocol.client.ScriptedAgent.Script;
+import io.etcdagent.protocol.client.FakeAgent.Script;
 import java.util.List;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
@@ -339,8 +339,8 @@ final class ClusterScenes {
                         scene("restart --reboot --if-required", begun, needless),
                         scene("restart --reboot --if-required --dry-run", begun, needless),
                         // A stream that breaks is followed again, even if the agent is not ready at once.
-                        scene("restart", begun, brokenLines(queued, stops), NO_QUORUM, lines(queued, stops, done)),
-                        scene("restart", begun, brokenLines(stops), problem(404, "urn:x", "Not found", "none"))),
+                        scene("restart", begun, truncatedLines(queued, stops), NO_QUORUM, lines(queued, stops, done)),
+                        scene("restart", begun, truncatedLines(stops), problem(404, "urn:x", "Not found", "none"))),
                 mistakes(
                         "restart --override no-alarm",
                         "restart --hook upgrade --reboot",

@@ -3,8 +3,8 @@ package io.etcdagent.ctl;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.ctl.terminal.Terminal;
-import io.etcdagent.protocol.client.ScriptedAgent;
-import io.etcdagent.protocol.client.ScriptedAgent.Script;
+import io.etcdagent.protocol.client.FakeAgent;
+import io.etcdagent.protocol.client.FakeAgent.Script;
 import java.io.BufferedReader;
 import java.io.ByteArrayOutputStream;
 import java.io.IOException;
@@ -25,7 +25,7 @@ abstract class CtlFixture {
     @TempDir
     Path directory;
 
-    private final List<ScriptedAgent> agents = new ArrayList<>();
+    private final List<FakeAgent> agents = new ArrayList<>();
     boolean asks;
     boolean shows;
     boolean colours;
@@ -33,14 +33,14 @@ abstract class CtlFixture {
 
     @AfterEach
     void stop() throws IOException {
-        for (ScriptedAgent agent : agents) {
+        for (FakeAgent agent : agents) {
             agent.close();
         }
         agents.clear();
     }
 
-    ScriptedAgent agent(Script... scripts) throws IOException {
-        ScriptedAgent agent = new ScriptedAgent(socket(), scripts);
+    FakeAgent agent(Script... scripts) throws IOException {
+        FakeAgent agent = new FakeAgent(socket(), scripts);
         agents.add(agent);
         return agent;
     }

@@ -12,7 +12,7 @@ import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.protocol.RolloutView;
 import io.etcdagent.protocol.RolloutView.RolloutMemberState;
 import io.etcdagent.protocol.Verdict;
-import io.etcdagent.protocol.client.ScriptedAgent;
+import io.etcdagent.protocol.client.FakeAgent;
 import java.io.IOException;
 import java.util.List;
 import org.junit.jupiter.api.Test;
@@ -38,13 +38,13 @@ class CtlTest extends CtlFixture {
 
     @Test
     void theTimeoutIsTheOperators() throws IOException {
-        agent((request, connection) -> connection.awaitEnd());
+        agent((request, connection) -> connection.awaitClose());
         assertEquals(6, assertComplains("no complete answer in time", ctl("health", "--timeout", "200ms")));
     }
 
     @Test
     void coloursAreForTerminalsAndChangeNothingElse() throws IOException {
-        agent(ScriptedAgent.json(Samples.health(Verdict.HEALTHY, Samples.LEADER)));
+        agent(FakeAgent.json(Samples.health(Verdict.HEALTHY, Samples.LEADER)));
         String plain = ctl("health").out();
         colours = true;
         String coloured = ctl("health").out();
@@ -54,10 +54,10 @@ class CtlTest extends CtlFixture {
 
     @Test
     void rawBytesAreNotForATerminal() throws IOException {
-        ScriptedAgent agent = agent(Scene.REFUSED);
+        FakeAgent agent = agent(Scene.REFUSED);
         shows = true;
         assertEquals(2, assertComplains("--raw does not print to a terminal", ctl("get", "a", "--raw")));
-        assertEquals(List.of(), agent.received());
+        assertEquals(List.of(), agent.requests());
     }
 
     /** How much is printed before the failure depends on timing. */
@@ -66,11 +66,11 @@ class CtlTest extends CtlFixture {
         InspectLine head = InspectLine.of(new InspectHeader("cdf8", "7c37", 41, false));
         InspectLine key = InspectLine.of(new KeyView("L2E=", 5, 17, 3, null, 1L, "eA=="));
         agent(
-                ScriptedAgent.brokenLines(head, key),
-                ScriptedAgent.lines(head, key, DataScenes.end("compacted", "the revision is gone")),
-                ScriptedAgent.lines(head, key, DataScenes.end("unavailable", "no quorum")),
-                ScriptedAgent.lines(head, key, DataScenes.end("busy", "try again")),
-                ScriptedAgent.lines(head, key, DataScenes.end("denied-by-etcd", "etcd does not let the agent")));
+                FakeAgent.truncatedLines(head, key),
+                FakeAgent.lines(head, key, DataScenes.end("compacted", "the revision is gone")),
+                FakeAgent.lines(head, key, DataScenes.end("unavailable", "no quorum")),
+                FakeAgent.lines(head, key, DataScenes.end("busy", "try again")),
+                FakeAgent.lines(head, key, DataScenes.end("denied-by-etcd", "etcd does not let the agent")));
         assertEquals(6, assertComplains("the connection was lost before the answer was complete", ctl("keys")));
         assertEquals(1, assertComplains("the revision is gone", ctl("keys")));
         assertEquals(4, assertComplains("no quorum", ctl("keys")));
@@ -81,7 +81,7 @@ class CtlTest extends CtlFixture {
     @Test
     void aRolloutIsDrawnInPlace() throws IOException {
         shows = true;
-        agent(ScriptedAgent.json(202, ROLLING), ScriptedAgent.lines(ROLLING, ROLLED));
+        agent(FakeAgent.json(202, ROLLING), FakeAgent.lines(ROLLING, ROLLED));
         String out = ctl("rolling-restart", "-y").out();
         assertTrue(out.contains("\u001b[3A\r\u001b[J"), out);
         assertTrue(out.contains("  .  etcd-2  2f  pending\n"), out);

@@ -3,9 +3,9 @@ package io.etcdagent.ctl;
 import static io.etcdagent.ctl.Scene.REFUSED;
 import static io.etcdagent.ctl.Scene.mistakes;
 import static io.etcdagent.ctl.Scene.scene;
-import static io.etcdagent.protocol.client.ScriptedAgent.brokenLines;
-import static io.etcdagent.protocol.client.ScriptedAgent.json;
-import static io.etcdagent.protocol.client.ScriptedAgent.lines;
+import static io.etcdagent.protocol.client.FakeAgent.json;
+import static io.etcdagent.protocol.client.FakeAgent.lines;
+import static io.etcdagent.protocol.client.FakeAgent.truncatedLines;
 import static java.nio.charset.StandardCharsets.ISO_8859_1;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
@@ -25,7 +25,7 @@ import io.etcdagent.protocol.RolesView.PermissionView;
 import io.etcdagent.protocol.RolesView.RoleView;
 import io.etcdagent.protocol.UsersView;
 import io.etcdagent.protocol.UsersView.UserView;
-import io.etcdagent.protocol.client.ScriptedAgent.Script;
+import io.etcdagent.protocol.client.FakeAgent.Script;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.ByteOrder;
@@ -115,7 +115,7 @@ final class DataScenes {
                                 InspectLine.of(new InspectTrailer(4)))),
                 scene("tables /x", lines(HEAD, InspectLine.of(new TableView(base64("/x"), 0, 0, 0, 0, null)), ONE)),
                 // An incomplete table is not shown.
-                scene("tables", brokenLines(HEAD, InspectLine.of(new TableView("", 0, 12, 3000, 40, null)))),
+                scene("tables", truncatedLines(HEAD, InspectLine.of(new TableView("", 0, 12, 3000, 40, null)))),
                 scene("tables --depth 33", REFUSED));
     }
 
@@ -126,8 +126,8 @@ final class DataScenes {
                 InspectLine.of(new EventView(EventKind.DELETE, new KeyView(base64("/a"), 0, 43, 0, null, null, null)));
         InspectLine down = end("unavailable", "etcd does not answer");
         return Stream.of(
-                scene("watch /a --rev 42", brokenLines(HEAD, put, delete)),
-                scene("watch /a", brokenLines(HEAD, put)),
+                scene("watch /a --rev 42", truncatedLines(HEAD, put, delete)),
+                scene("watch /a", truncatedLines(HEAD, put)),
                 scene("watch /a --rev 42", lines(HEAD, put, down)),
                 scene("watch ''", lines(HEAD, down)),
                 scene("watch '$a\\x00' --rev 7", lines(HEAD, down)),

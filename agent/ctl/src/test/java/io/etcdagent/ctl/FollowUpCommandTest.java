@@ -11,8 +11,8 @@ import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.Phase;
 import io.etcdagent.protocol.Problem;
-import io.etcdagent.protocol.client.ScriptedAgent;
-import io.etcdagent.protocol.client.ScriptedAgent.Script;
+import io.etcdagent.protocol.client.FakeAgent;
+import io.etcdagent.protocol.client.FakeAgent.Script;
 import io.etcdagent.protocol.json.Messages;
 import java.nio.charset.StandardCharsets;
 import java.util.List;
@@ -29,18 +29,18 @@ class FollowUpCommandTest extends CtlFixture {
     }
 
     private static Script ended(OperationState state, GateView... gates) {
-        return ScriptedAgent.json(Samples.operation(OperationKind.REBUILD, state, Phase.CHECK, "ended", gates));
+        return FakeAgent.json(Samples.operation(OperationKind.REBUILD, state, Phase.CHECK, "ended", gates));
     }
 
     private OperationRequest followUp(Script response, String... arguments) throws Exception {
-        ScriptedAgent agent = agent(response, ended(OperationState.SUCCEEDED));
+        FakeAgent agent = agent(response, ended(OperationState.SUCCEEDED));
         Result result = ctl(arguments);
         String output = (result.out() + result.err()).strip();
         String printed = output.substring(output.lastIndexOf(": etcd-agentctl ") + ": etcd-agentctl ".length());
         Process shell = new ProcessBuilder("sh", "-c", "printf '%s\\n' " + printed).start();
         String words = new String(shell.getInputStream().readAllBytes(), StandardCharsets.UTF_8);
         assertEquals(0, ctl(words.lines().toArray(String[]::new)).code(), printed);
-        return Messages.read(agent.received().get(1).body().getBytes(StandardCharsets.UTF_8), OperationRequest.class);
+        return Messages.read(agent.requests().get(1).body().getBytes(StandardCharsets.UTF_8), OperationRequest.class);
     }
 
     @Test
@@ -75,7 +75,7 @@ class FollowUpCommandTest extends CtlFixture {
         List<GateView> gates = List.of(
                 failed("quorum-without-me", new RetryOption("--allow-outage", null)),
                 failed("caught-up", RetryOption.override(GateId.CAUGHT_UP)));
-        Script refusal = ScriptedAgent.problem(409, Problem.of("urn:x", "Refused", 409, "refused", gates));
+        Script refusal = FakeAgent.problem(409, Problem.of("urn:x", "Refused", 409, "refused", gates));
 
         assertEquals(
                 OperationRequest.of(OperationKind.RESTART)

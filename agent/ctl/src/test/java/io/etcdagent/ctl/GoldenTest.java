@@ -3,8 +3,8 @@ package io.etcdagent.ctl;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 
-import io.etcdagent.protocol.client.ScriptedAgent.Received;
-import io.etcdagent.protocol.client.ScriptedAgent.Script;
+import io.etcdagent.protocol.client.FakeAgent.RecordedRequest;
+import io.etcdagent.protocol.client.FakeAgent.Script;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -73,16 +73,16 @@ class GoldenTest extends CtlFixture {
     private void play(Scene scene, StringBuilder seen) throws IOException {
         asks = scene.typed().isPresent();
         typed = scene.typed().orElse("") + "\n";
-        List<Received> received = scene.answers().isEmpty()
+        List<RecordedRequest> received = scene.answers().isEmpty()
                 ? List.of()
-                : agent(scene.answers().toArray(Script[]::new)).received();
+                : agent(scene.answers().toArray(Script[]::new)).requests();
         Result result = ctl(Stream.of(scene.words())
                 .map(word -> word.replace("DIR", directory.toString()))
                 .toArray(String[]::new));
         stop();
         append("$ etcd-agentctl ", scene.line(), seen);
         scene.typed().ifPresent(text -> append("< ", text + "\n", seen));
-        for (Received request : received) {
+        for (RecordedRequest request : received) {
             append("> ", request.method() + ' ' + request.target() + ' ' + request.body(), seen);
         }
         append("", result.out(), seen);

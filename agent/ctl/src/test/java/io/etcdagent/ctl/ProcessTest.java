@@ -11,7 +11,7 @@ import io.etcdagent.protocol.InspectLine.KeyView;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.Phase;
-import io.etcdagent.protocol.client.ScriptedAgent;
+import io.etcdagent.protocol.client.FakeAgent;
 import io.etcdagent.protocol.json.Messages;
 import java.io.BufferedReader;
 import java.io.File;
@@ -65,14 +65,14 @@ class ProcessTest extends CtlFixture {
 
     @Test
     void anInterruptedStopContinuesAndSaysHowToCancelIt() throws Exception {
-        ScriptedAgent agent = agent(
-                ScriptedAgent.json(202, Samples.operation(OperationKind.STOP, OperationState.RUNNING, Phase.QUEUE, "")),
+        FakeAgent agent = agent(
+                FakeAgent.json(202, Samples.operation(OperationKind.STOP, OperationState.RUNNING, Phase.QUEUE, "")),
                 (request, connection) -> {
-                    ScriptedAgent.beginLines(connection);
-                    connection.chunk(Messages.toJson(Samples.event(
+                    FakeAgent.sendStreamHeaders(connection);
+                    connection.sendChunk(Messages.toJson(Samples.event(
                                     1, OperationKind.STOP, OperationState.RUNNING, Phase.STOP, "stopping etcd"))
                             + "\n");
-                    connection.awaitEnd();
+                    connection.awaitClose();
                 });
         Process process = start(Redirect.PIPE, "stop");
         try (BufferedReader out = process.inputReader(StandardCharsets.UTF_8)) {
@@ -90,7 +90,7 @@ class ProcessTest extends CtlFixture {
         }
         assertEquals(
                 List.of("POST", "GET"),
-                agent.received().stream().map(ScriptedAgent.Received::method).toList());
+                agent.requests().stream().map(FakeAgent.RecordedRequest::method).toList());
     }
 
     /**
@@ -108,11 +108,11 @@ class ProcessTest extends CtlFixture {
     @Test
     void aReaderWhoStopsReadingEndsAListWithoutAnError() throws Exception {
         agent((request, connection) -> {
-            ScriptedAgent.beginLines(connection);
-            connection.chunk(Messages.toJson(HEAD) + "\n");
+            FakeAgent.sendStreamHeaders(connection);
+            connection.sendChunk(Messages.toJson(HEAD) + "\n");
             // The answer never ends, so only the reader can end the command.
             while (true) {
-                connection.chunk((Messages.toJson(KEY) + "\n").repeat(1_000));
+                connection.sendChunk((Messages.toJson(KEY) + "\n").repeat(1_000));
             }
         });
         Process process = start(Redirect.PIPE, "keys");
@@ -126,7 +126,7 @@ class ProcessTest extends CtlFixture {
     /** If a full disk takes only a part of the output, that part must not look complete. */
     @Test
     void whatCannotBePrintedIsAFailure() throws Exception {
-        agent(ScriptedAgent.lines(HEAD, KEY, InspectLine.of(new InspectTrailer(1))));
+        agent(FakeAgent.lines(HEAD, KEY, InspectLine.of(new InspectTrailer(1))));
         assertEnds(
                 1,
                 "etcd-agentctl: the output is incomplete: No space left on device\n",

@@ -4,10 +4,10 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.protocol.Verdict;
-import io.etcdagent.protocol.client.ScriptedAgent;
-import io.etcdagent.protocol.client.ScriptedTlsAgent;
-import io.etcdagent.protocol.client.TestAuthority;
-import io.etcdagent.protocol.client.TestAuthority.Issued;
+import io.etcdagent.protocol.client.FakeAgent;
+import io.etcdagent.protocol.client.FakeTlsAgent;
+import io.etcdagent.protocol.client.TestCa;
+import io.etcdagent.protocol.client.TestCa.Issued;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -23,13 +23,13 @@ final class RemoteCtlTest extends CtlFixture {
     @TempDir
     private static Path pki;
 
-    private static TestAuthority authority;
+    private static TestCa authority;
     private static Issued server;
     private static Issued own;
 
     @BeforeAll
     static void issue() throws IOException {
-        authority = TestAuthority.create(pki.resolve("pki"));
+        authority = TestCa.create(pki.resolve("pki"));
         server = authority.issue("server", "IP:127.0.0.1");
         own = authority.issue("me", "DNS:me");
     }
@@ -40,8 +40,8 @@ final class RemoteCtlTest extends CtlFixture {
 
     @Test
     void theAgentOfAnotherHostIsAskedByTls() throws Exception {
-        try (ScriptedTlsAgent agent = new ScriptedTlsAgent(
-                server, authority.ca(), ScriptedAgent.json(Samples.health(Verdict.HEALTHY, Samples.GONE)))) {
+        try (FakeTlsAgent agent = new FakeTlsAgent(
+                server, authority.ca(), FakeAgent.json(Samples.health(Verdict.HEALTHY, Samples.GONE)))) {
             Result result = ctl(health("127.0.0.1:" + agent.port(), own.cert(), own.key(), authority.ca())
                     .split(" ", -1));
             assertEquals(0, result.code(), result.err());

@@ -14,8 +14,8 @@ import static io.etcdagent.ctl.Scene.conflict;
 import static io.etcdagent.ctl.Scene.mistakes;
 import static io.etcdagent.ctl.Scene.problem;
 import static io.etcdagent.ctl.Scene.scene;
-import static io.etcdagent.protocol.client.ScriptedAgent.json;
-import static io.etcdagent.protocol.client.ScriptedAgent.lines;
+import static io.etcdagent.protocol.client.FakeAgent.json;
+import static io.etcdagent.protocol.client.FakeAgent.lines;
 
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.Phase;
@@ -26,7 +26,7 @@ import io.etcdagent.protocol.RolloutView.RolloutMemberState;
 import io.etcdagent.protocol.RolloutView.RolloutMemberView;
 import io.etcdagent.protocol.RolloutView.RolloutPause;
 import io.etcdagent.protocol.RolloutsView;
-import io.etcdagent.protocol.client.ScriptedAgent.Script;
+import io.etcdagent.protocol.client.FakeAgent.Script;
 import java.util.List;
 import java.util.stream.Stream;
 

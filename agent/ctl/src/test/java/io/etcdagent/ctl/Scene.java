@@ -2,8 +2,8 @@ package io.etcdagent.ctl;
 
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.Problem;
-import io.etcdagent.protocol.client.ScriptedAgent;
-import io.etcdagent.protocol.client.ScriptedAgent.Script;
+import io.etcdagent.protocol.client.FakeAgent;
+import io.etcdagent.protocol.client.FakeAgent.Script;
 import java.util.List;
 import java.util.Optional;
 import java.util.regex.Pattern;
@@ -46,7 +46,7 @@ record Scene(String line, Optional<String> typed, List<Script> answers) {
     }
 
     private static Script problem(int status, String type, String title, String detail, List<GateView> gates) {
-        return ScriptedAgent.problem(status, Problem.of(type, title, status, detail, gates.isEmpty() ? null : gates));
+        return FakeAgent.problem(status, Problem.of(type, title, status, detail, gates.isEmpty() ? null : gates));
     }
 
     Scene typing(String text) {

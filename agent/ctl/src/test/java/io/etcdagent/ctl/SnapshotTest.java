@@ -3,7 +3,7 @@ package io.etcdagent.ctl;
 import static org.junit.jupiter.api.Assertions.assertArrayEquals;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
-import io.etcdagent.protocol.client.ScriptedAgent;
+import io.etcdagent.protocol.client.FakeAgent;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -37,7 +37,7 @@ class SnapshotTest extends CtlFixture {
         }
     }
 
-    static ScriptedAgent.Script download(byte[] bytes, int announced) {
+    static FakeAgent.Script download(byte[] bytes, int announced) {
         return (request, connection) -> {
             connection.send("HTTP/1.1 200 OK\r\nContent-Type: application/octet-stream\r\nContent-Length: " + announced
                     + "\r\n\r\n");
@@ -118,7 +118,7 @@ class SnapshotTest extends CtlFixture {
         Path file = directory.resolve("etcd.db");
         agent((request, connection) -> {
             Files.writeString(file, "mine");
-            download(bytes, bytes.length).answer(request, connection);
+            download(bytes, bytes.length).respond(request, connection);
         });
         assertEquals(1, assertComplains("was created in the meantime", ctl("snapshot", file.toString())));
         assertEquals("mine", Files.readString(file));

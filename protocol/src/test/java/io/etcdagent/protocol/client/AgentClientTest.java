@@ -18,7 +18,7 @@ import io.etcdagent.protocol.Phase;
 import io.etcdagent.protocol.Problem;
 import io.etcdagent.protocol.Problem.ConflictView;
 import io.etcdagent.protocol.client.AgentUnreachableException.Reason;
-import io.etcdagent.protocol.client.ScriptedAgent.Script;
+import io.etcdagent.protocol.client.FakeAgent.Script;
 import io.etcdagent.protocol.json.Messages;
 import java.io.IOException;
 import java.nio.file.Path;
@@ -44,23 +44,23 @@ import org.junit.jupiter.params.provider.ValueSource;
 class AgentClientTest {
 
     private static final String TIME = "2026-11-23T03:00:00Z";
-    private static final String JSON = "HTTP/1.1 200 OK\r\nContent-Type: application/json\r\n";
-    private static final Duration LONG = Duration.ofSeconds(60);
-    private static final Duration SHORT = Duration.ofMillis(400);
+    private static final String JSON_HEADERS = "HTTP/1.1 200 OK\r\nContent-Type: application/json\r\n";
+    private static final Duration LONG_TIMEOUT = Duration.ofSeconds(60);
+    private static final Duration SHORT_TIMEOUT = Duration.ofMillis(400);
 
     /** For answers that must arrive in time, although a busy machine may delay them by some seconds. */
-    private static final Duration AMPLE = Duration.ofSeconds(6);
+    private static final Duration MEDIUM_TIMEOUT = Duration.ofSeconds(6);
 
     private static final AlarmsView ALARMS = new AlarmsView(List.of());
 
     @TempDir
     Path directory;
 
-    private final List<ScriptedAgent> agents = new ArrayList<>();
+    private final List<FakeAgent> agents = new ArrayList<>();
 
     @AfterEach
     void stop() throws IOException {
-        for (ScriptedAgent agent : agents) {
+        for (FakeAgent agent : agents) {
             agent.close();
         }
     }
@@ -69,8 +69,8 @@ class AgentClientTest {
         return directory.resolve("agent.sock");
     }
 
-    private ScriptedAgent agent(Script... scripts) throws IOException {
-        ScriptedAgent agent = new ScriptedAgent(socket(), scripts);
+    private FakeAgent agent(Script... scripts) throws IOException {
+        FakeAgent agent = new FakeAgent(socket(), scripts);
         agents.add(agent);
         return agent;
     }
@@ -112,16 +112,16 @@ class AgentClientTest {
     }
 
     @Test
-    void anOperationIsPostedWithItsKey() throws Exception {
-        ScriptedAgent agent = agent(ScriptedAgent.json(202, operation(Phase.QUEUE)));
+    void startOperation_sendsIdempotencyKey() throws Exception {
+        FakeAgent agent = agent(FakeAgent.json(202, operation(Phase.QUEUE)));
 
         OperationRequest request = OperationRequest.of(OperationKind.RESTART)
                 .withReason("kernel")
                 .withSettleSeconds(2.0)
                 .withAllowOutage(true);
-        assertEquals(operation(Phase.QUEUE), client(LONG).startOperation(request, "key-1"));
+        assertEquals(operation(Phase.QUEUE), client(LONG_TIMEOUT).startOperation(request, "key-1"));
 
-        ScriptedAgent.Received received = agent.received().get(0);
+        FakeAgent.RecordedRequest received = agent.requests().get(0);
         assertEquals("POST /v1/operations", received.method() + ' ' + received.target());
         assertTrue(received.head().contains("\r\nIdempotency-Key: key-1\r\n"), received::head);
         assertTrue(received.head().contains("\r\nContent-Type: application/json\r\n"), received::head);
@@ -132,44 +132,44 @@ class AgentClientTest {
 
     /** A node that is not available answers like this with its health report. */
     @Test
-    void anAnswerWithStatus503IsOneAllTheSame() throws Exception {
-        agent(ScriptedAgent.json(503, ALARMS));
-        assertEquals(ALARMS, client(LONG).alarms());
+    void call_status503WithJsonBody_returnsBody() throws Exception {
+        agent(FakeAgent.json(503, ALARMS));
+        assertEquals(ALARMS, client(LONG_TIMEOUT).alarms());
     }
 
     @Test
-    void aProblemHasItsKindGatesAndConflict() throws Exception {
+    void call_problem_exposesKindGatesAndConflict() throws Exception {
         GateView gate = new GateView(GateId.OTHERS_HEALTHY, true, false, "etcd-2 is down", "start it", false);
         ConflictView conflict = new ConflictView("op-0", "restart", "running", "/v1/operations/op-0");
         agent(
-                ScriptedAgent.problem(
+                FakeAgent.problem(
                         409,
                         new Problem("/problems/conflict", "Refused", 409, "because", List.of(gate), conflict, null)),
-                ScriptedAgent.problem(418, Problem.of("/problems/of-another-age", "t", 418, "d", null)));
-        AgentProblemException refused =
-                assertThrows(AgentProblemException.class, () -> client(LONG).gates());
+                FakeAgent.problem(418, Problem.of("/problems/of-another-age", "t", 418, "d", null)));
+        AgentProblemException refused = assertThrows(
+                AgentProblemException.class, () -> client(LONG_TIMEOUT).gates());
         assertEquals("Refused: because", refused.getMessage());
         assertEquals(409, refused.problem().status());
         assertEquals(AgentProblemException.Kind.CONFLICT, refused.kind());
         assertEquals(List.of(gate), refused.gates());
         assertEquals(Optional.of(conflict), refused.conflict());
-        AgentProblemException unknown =
-                assertThrows(AgentProblemException.class, () -> client(LONG).gates());
+        AgentProblemException unknown = assertThrows(
+                AgentProblemException.class, () -> client(LONG_TIMEOUT).gates());
         assertEquals(AgentProblemException.Kind.OTHER, unknown.kind());
         assertEquals(List.of(), unknown.gates());
         assertEquals(Optional.empty(), unknown.conflict());
     }
 
     @Test
-    void aServerThatDripsBytesIsLeftAtTheDeadline() throws Exception {
+    void call_slowResponse_timesOut() throws Exception {
         agent((request, connection) -> {
-            connection.send(JSON + "Content-Length: 100000\r\n\r\n{");
+            connection.send(JSON_HEADERS + "Content-Length: 100000\r\n\r\n{");
             while (true) {
                 connection.send(" ");
                 TimeUnit.MILLISECONDS.sleep(50);
             }
         });
-        assertTimesOut(() -> client(SHORT).alarms());
+        assertTimesOut(() -> client(SHORT_TIMEOUT).alarms());
     }
 
     @ParameterizedTest
@@ -177,38 +177,38 @@ class AgentClientTest {
             strings = {
                 "SSH-2.0-OpenSSH_9.2\r\n",
                 "hello\r\nworld\r\n\r\n",
-                JSON + "Content-Length: 9\r\n\r\n<garbage>",
-                JSON + "Content-Length: 2\r\n\r\n{}",
+                JSON_HEADERS + "Content-Length: 9\r\n\r\n<garbage>",
+                JSON_HEADERS + "Content-Length: 2\r\n\r\n{}",
                 "HTTP/1.1 200 OK\r\nContent-Type: text/html\r\nContent-Length: 2\r\n\r\n{}",
                 "HTTP/1.1 502 Bad\r\nContent-Length: 0\r\n\r\n",
                 "HTTP/1.1 200 OK\r\nContent-Type: application/problem+json\r\nContent-Length: 1\r\n\r\n{",
                 "HTTP/2 200 OK\r\n\r\n"
             })
-    void anotherProgramIsNotTakenForAnAgent(String garbage) throws Exception {
-        agent(ScriptedAgent.raw(garbage));
-        AgentProtocolException error =
-                assertThrows(AgentProtocolException.class, () -> client(LONG).alarms());
+    void call_nonAgentResponse_throwsProtocolException(String garbage) throws Exception {
+        agent(FakeAgent.raw(garbage));
+        AgentProtocolException error = assertThrows(
+                AgentProtocolException.class, () -> client(LONG_TIMEOUT).alarms());
         assertTrue(String.valueOf(error.getMessage()).contains(socket().toString()), error::getMessage);
     }
 
     @Test
-    void aHeadABodyOrALineWithoutEndIsNotReadForEver() throws Exception {
+    void call_oversizedHeaderBodyOrLine_throwsProtocolException() throws Exception {
         agent(
-                endless("HTTP/1.1 200 OK\r\nX: "),
-                endless(JSON + "\r\n"),
-                endless("HTTP/1.1 200 OK\r\nContent-Type: application/x-ndjson\r\n\r\n"));
-        assertThrows(AgentProtocolException.class, () -> client(LONG).alarms());
-        AgentProtocolException body =
-                assertThrows(AgentProtocolException.class, () -> client(LONG).alarms());
+                infiniteResponse("HTTP/1.1 200 OK\r\nX: "),
+                infiniteResponse(JSON_HEADERS + "\r\n"),
+                infiniteResponse("HTTP/1.1 200 OK\r\nContent-Type: application/x-ndjson\r\n\r\n"));
+        assertThrows(AgentProtocolException.class, () -> client(LONG_TIMEOUT).alarms());
+        AgentProtocolException body = assertThrows(
+                AgentProtocolException.class, () -> client(LONG_TIMEOUT).alarms());
         assertTrue(String.valueOf(body.getMessage()).contains("more than 8388608 bytes"), body::getMessage);
-        try (EventStream<OperationEvent> events = client(LONG).followOperation("op-1", LONG)) {
+        try (EventStream<OperationEvent> events = client(LONG_TIMEOUT).followOperation("op-1", LONG_TIMEOUT)) {
             assertThrows(AgentProtocolException.class, events::next);
         }
     }
 
-    private static Script endless(String beginning) {
+    private static Script infiniteResponse(String prefix) {
         return (request, connection) -> {
-            connection.send(beginning);
+            connection.send(prefix);
             while (true) {
                 connection.send("x".repeat(65536));
             }
@@ -219,55 +219,61 @@ class AgentClientTest {
     @ValueSource(
             strings = {
                 "",
-                JSON + "Content-Length: 100\r\n\r\n{\"alarms\"",
-                JSON + "Transfer-Encoding: chunked\r\n\r\n5\r\n{\"ala",
-                JSON + "Transfer-Encoding: chunked\r\n\r\n2\r\n{\"\r\n"
+                JSON_HEADERS + "Content-Length: 100\r\n\r\n{\"alarms\"",
+                JSON_HEADERS + "Transfer-Encoding: chunked\r\n\r\n5\r\n{\"ala",
+                JSON_HEADERS + "Transfer-Encoding: chunked\r\n\r\n2\r\n{\"\r\n"
             })
-    void anAnswerCutOffIsALostConnection(String beginning) throws Exception {
-        agent(ScriptedAgent.raw(beginning));
+    void call_truncatedResponse_reportsConnectionLost(String prefix) throws Exception {
+        agent(FakeAgent.raw(prefix));
         assertEquals(
                 Reason.CONNECTION_LOST,
-                assertThrows(AgentUnreachableException.class, () -> client(LONG).alarms())
+                assertThrows(
+                                AgentUnreachableException.class,
+                                () -> client(LONG_TIMEOUT).alarms())
                         .reason());
     }
 
     @Test
-    void eventsComeOneByOneAndEnd() throws Exception {
-        CountDownLatch firstSeen = new CountDownLatch(1);
-        ScriptedAgent agent = agent((request, connection) -> {
-            ScriptedAgent.beginLines(connection);
-            connection.chunk(line(event(8, Phase.QUEUE)));
-            firstSeen.await();
-            connection.chunk("\n");
+    void follow_deliversEventsIncrementally() throws Exception {
+        CountDownLatch firstReceived = new CountDownLatch(1);
+        FakeAgent agent = agent((request, connection) -> {
+            FakeAgent.sendStreamHeaders(connection);
+            connection.sendChunk(line(event(8, Phase.QUEUE)));
+            firstReceived.await();
+            connection.sendChunk("\n");
             String second = line(event(9, Phase.CHECK));
-            connection.chunk(second.substring(0, 10));
-            connection.chunk(second.substring(10) + line(event(10, Phase.RECORD)));
+            connection.sendChunk(second.substring(0, 10));
+            connection.sendChunk(second.substring(10) + line(event(10, Phase.RECORD)));
             connection.send("0\r\n\r\n");
         });
-        try (EventStream<OperationEvent> events = client(LONG).followOperation("op-1", LONG)) {
+        try (EventStream<OperationEvent> events = client(LONG_TIMEOUT).followOperation("op-1", LONG_TIMEOUT)) {
             assertEquals(Optional.of(event(8, Phase.QUEUE)), events.next());
-            firstSeen.countDown();
+            firstReceived.countDown();
             assertEquals(Optional.of(event(9, Phase.CHECK)), events.next());
             assertEquals(Optional.of(event(10, Phase.RECORD)), events.next());
             assertEquals(Optional.empty(), events.next());
         }
-        assertEquals("/v1/operations/op-1/events", agent.received().get(0).target());
+        assertEquals("/v1/operations/op-1/events", agent.requests().get(0).target());
     }
 
     @Test
-    void aSlowReaderLosesNoEvents() throws Exception {
-        CompletableFuture<Boolean> clientLeft = new CompletableFuture<>();
+    void follow_slowReader_losesNoEvents() throws Exception {
+        CompletableFuture<Boolean> clientDisconnected = new CompletableFuture<>();
         agent((request, connection) -> {
-            ScriptedAgent.beginLines(connection);
-            connection.chunk(line(event(1, Phase.QUEUE)));
-            connection.chunk(line(event(2, Phase.CHECK)));
-            connection.awaitEnd();
-            clientLeft.complete(true);
+            FakeAgent.sendStreamHeaders(connection);
+            connection.sendChunk(line(event(1, Phase.QUEUE)));
+            connection.sendChunk(line(event(2, Phase.CHECK)));
+            connection.awaitClose();
+            clientDisconnected.complete(true);
         });
-        try (EventStream<OperationEvent> events = client(SHORT).followOperation("op-1", SHORT)) {
-            assertThrows(TimeoutException.class, () -> clientLeft.get(SHORT.toMillis() * 2, TimeUnit.MILLISECONDS));
+        try (EventStream<OperationEvent> events = client(SHORT_TIMEOUT).followOperation("op-1", SHORT_TIMEOUT)) {
+            assertThrows(
+                    TimeoutException.class,
+                    () -> clientDisconnected.get(SHORT_TIMEOUT.toMillis() * 2, TimeUnit.MILLISECONDS));
             assertEquals(Optional.of(event(1, Phase.QUEUE)), events.next());
-            assertThrows(TimeoutException.class, () -> clientLeft.get(SHORT.toMillis() * 2, TimeUnit.MILLISECONDS));
+            assertThrows(
+                    TimeoutException.class,
+                    () -> clientDisconnected.get(SHORT_TIMEOUT.toMillis() * 2, TimeUnit.MILLISECONDS));
             assertEquals(Optional.of(event(2, Phase.CHECK)), events.next());
             assertTimesOut(events::next);
         }
@@ -276,26 +282,26 @@ class AgentClientTest {
     /** The stream lasts longer than a call may take, and longer than it may be silent. */
     @Test
     @Tag("long")
-    void emptyLinesKeepAStreamAlive() throws Exception {
+    void follow_heartbeats_preventIdleTimeout() throws Exception {
         agent((request, connection) -> {
-            ScriptedAgent.beginLines(connection);
-            long longerThanIdle = AMPLE.plusSeconds(1).toNanos();
-            for (long began = System.nanoTime(); System.nanoTime() - began < longerThanIdle; ) {
-                connection.chunk("\n");
+            FakeAgent.sendStreamHeaders(connection);
+            long longerThanIdle = MEDIUM_TIMEOUT.plusSeconds(1).toNanos();
+            for (long startNanos = System.nanoTime(); System.nanoTime() - startNanos < longerThanIdle; ) {
+                connection.sendChunk("\n");
                 TimeUnit.MILLISECONDS.sleep(20);
             }
-            connection.chunk(line(event(1, Phase.QUEUE)));
-            connection.awaitEnd();
+            connection.sendChunk(line(event(1, Phase.QUEUE)));
+            connection.awaitClose();
         });
-        try (EventStream<OperationEvent> events = client(AMPLE).followOperation("op-1", AMPLE)) {
+        try (EventStream<OperationEvent> events = client(MEDIUM_TIMEOUT).followOperation("op-1", MEDIUM_TIMEOUT)) {
             assertEquals(Optional.of(event(1, Phase.QUEUE)), events.next());
         }
     }
 
     @Test
-    void aLineThatIsNoEventIsGarbage() throws Exception {
-        agent(ScriptedAgent.lines(new LockView(null, List.of(), null)));
-        try (EventStream<OperationEvent> events = client(LONG).followOperation("op-1", LONG)) {
+    void follow_malformedEvent_throwsProtocolException() throws Exception {
+        agent(FakeAgent.lines(new LockView(null, List.of(), null)));
+        try (EventStream<OperationEvent> events = client(LONG_TIMEOUT).followOperation("op-1", LONG_TIMEOUT)) {
             AgentProtocolException error = assertThrows(AgentProtocolException.class, events::next);
             assertTrue(String.valueOf(error.getMessage()).contains("\"time\" is missing"), error::getMessage);
         }
@@ -303,13 +309,13 @@ class AgentClientTest {
 
     /** Neither events that have already arrived, nor a failure to read more. */
     @Test
-    void aClosedStreamGivesNothingMore() throws Exception {
+    void follow_afterClose_returnsEmpty() throws Exception {
         agent((request, connection) -> {
-            ScriptedAgent.beginLines(connection);
-            connection.chunk(line(event(1, Phase.QUEUE)) + line(event(2, Phase.CHECK)));
-            connection.awaitEnd();
+            FakeAgent.sendStreamHeaders(connection);
+            connection.sendChunk(line(event(1, Phase.QUEUE)) + line(event(2, Phase.CHECK)));
+            connection.awaitClose();
         });
-        EventStream<OperationEvent> events = client(LONG).followOperation("op-1", LONG);
+        EventStream<OperationEvent> events = client(LONG_TIMEOUT).followOperation("op-1", LONG_TIMEOUT);
         assertEquals(Optional.of(event(1, Phase.QUEUE)), events.next());
         events.close();
         assertEquals(Optional.empty(), events.next());

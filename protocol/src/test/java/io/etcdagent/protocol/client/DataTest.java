@@ -26,75 +26,76 @@ import org.junit.jupiter.api.io.TempDir;
 @Timeout(600)
 class DataTest {
 
-    private static final Duration SOON = Duration.ofSeconds(60);
-    private static final InspectLine HEAD = InspectLine.of(new InspectHeader("c1", "a1", 7, false));
+    private static final Duration TIMEOUT = Duration.ofSeconds(60);
+    private static final InspectLine HEADER = InspectLine.of(new InspectHeader("c1", "a1", 7, false));
     private static final InspectLine KEY = InspectLine.of(new KeyView("L2E=", 1, 2, 3, "694d", 4L, "AAEC"));
-    private static final InspectLine END = InspectLine.of(new InspectTrailer(1));
+    private static final InspectLine TRAILER = InspectLine.of(new InspectTrailer(1));
 
     @TempDir
     Path directory;
 
     private AgentClient client() {
-        return new AgentClient(new UnixSocketTransport(directory.resolve("s")), SOON);
+        return new AgentClient(new UnixSocketTransport(directory.resolve("s")), TIMEOUT);
     }
 
-    private ScriptedAgent agent(ScriptedAgent.Script script) throws Exception {
-        return new ScriptedAgent(directory.resolve("s"), script);
+    private FakeAgent agent(FakeAgent.Script script) throws Exception {
+        return new FakeAgent(directory.resolve("s"), script);
     }
 
     @Test
-    void anAnswerHasAHeadLinesAndAnEnd() throws Exception {
-        try (ScriptedAgent agent = agent(ScriptedAgent.lines(HEAD, KEY, END));
+    void keys_returnsHeaderKeysAndTrailer() throws Exception {
+        try (FakeAgent agent = agent(FakeAgent.lines(HEADER, KEY, TRAILER));
                 DataStream keys = client().keys(
                                 DataQuery.all()
                                         .prefix(new byte[] {'/', 0, -1})
                                         .revision(5)
                                         .stale(),
-                                SOON)) {
-            assertEquals(HEAD.header(), keys.header());
+                                TIMEOUT)) {
+            assertEquals(HEADER.header(), keys.header());
             assertEquals(KEY, keys.next());
-            assertEquals(END, keys.next());
+            assertEquals(TRAILER, keys.next());
             assertEquals(
                     "/v1/keys?prefix=%2F%00%FF&revision=5&consistency=s",
-                    agent.received().get(0).target());
+                    agent.requests().get(0).target());
         }
     }
 
     @Test
-    void anAnswerThatIsCutOffIsNeverTakenForAWholeOne() throws Exception {
-        for (ScriptedAgent.Script cut : List.of(ScriptedAgent.lines(HEAD, KEY), ScriptedAgent.brokenLines(HEAD, KEY))) {
-            try (ScriptedAgent agent = agent(cut);
-                    DataStream keys = client().keys(DataQuery.all(), SOON)) {
+    void keys_missingTrailer_throws() throws Exception {
+        for (FakeAgent.Script truncated :
+                List.of(FakeAgent.lines(HEADER, KEY), FakeAgent.truncatedLines(HEADER, KEY))) {
+            try (FakeAgent agent = agent(truncated);
+                    DataStream keys = client().keys(DataQuery.all(), TIMEOUT)) {
                 assertEquals(KEY, keys.next());
                 assertThrows(AgentUnreachableException.class, keys::next);
-                assertEquals(1, agent.received().size());
+                assertEquals(1, agent.requests().size());
             }
         }
     }
 
     @Test
-    void aProblemInTheMiddleIsReportedLikeOneAtTheBeginning() throws Exception {
+    void keys_problemMidStream_throwsProblemException() throws Exception {
         Problem problem = Problem.of("/problems/compacted", "Gone", 410, "it is gone", null);
-        try (ScriptedAgent agent = agent(ScriptedAgent.lines(HEAD, KEY, InspectLine.of(problem)));
-                DataStream keys = client().keys(DataQuery.all(), SOON)) {
+        try (FakeAgent agent = agent(FakeAgent.lines(HEADER, KEY, InspectLine.of(problem)));
+                DataStream keys = client().keys(DataQuery.all(), TIMEOUT)) {
             assertEquals(KEY, keys.next());
             assertEquals(
                     problem,
                     assertThrows(AgentProblemException.class, keys::next).problem());
-            assertEquals(1, agent.received().size());
+            assertEquals(1, agent.requests().size());
         }
     }
 
     @Test
-    void whatHasNoHeadIsNoAnswer() throws Exception {
-        try (ScriptedAgent agent = agent(ScriptedAgent.lines(KEY, END))) {
-            assertThrows(AgentProtocolException.class, () -> client().tables(DataQuery.all(), SOON));
-            assertEquals(1, agent.received().size());
+    void tables_missingHeader_throwsProtocolException() throws Exception {
+        try (FakeAgent agent = agent(FakeAgent.lines(KEY, TRAILER))) {
+            assertThrows(AgentProtocolException.class, () -> client().tables(DataQuery.all(), TIMEOUT));
+            assertEquals(1, agent.requests().size());
         }
     }
 
     @Test
-    void theFastReaderOfKeysAgreesWithTheGeneralOne() throws Exception {
+    void keyLineParser_agreesWithJsonParser() throws Exception {
         for (InspectLine line : List.of(
                 KEY,
                 InspectLine.of(new KeyView("", 0, 0, 0, null, null, null)),
@@ -108,17 +109,17 @@ class DataTest {
     }
 
     @Test
-    void theFastReaderOfKeysLeavesOtherFormsToTheGeneralOne() {
-        String usual = new String(Messages.toBytes(KEY), UTF_8);
+    void keyLineParser_nonCanonicalLine_returnsEmpty() {
+        String canonical = new String(Messages.toBytes(KEY), UTF_8);
         for (String line : List.of(
-                usual + " ",
-                usual.substring(0, usual.length() - 1),
-                usual.replace("\"version\":3", "\"version\":03"),
-                usual.replace("\"version\":3", "\"version\":-3"),
-                usual.replace("\"version\":3", "\"version\":1234567890123456789"),
-                usual.replace("\"version\":3", "\"more\":1,\"version\":3"),
-                usual.replace("L2E=", "\\u004c2E="),
-                usual.replace("{\"key\":", "{ \"key\":"),
+                canonical + " ",
+                canonical.substring(0, canonical.length() - 1),
+                canonical.replace("\"version\":3", "\"version\":03"),
+                canonical.replace("\"version\":3", "\"version\":-3"),
+                canonical.replace("\"version\":3", "\"version\":1234567890123456789"),
+                canonical.replace("\"version\":3", "\"more\":1,\"version\":3"),
+                canonical.replace("L2E=", "\\u004c2E="),
+                canonical.replace("{\"key\":", "{ \"key\":"),
                 "{\"trailer\":{\"count\":1}}",
                 "{}",
                 "")) {
@@ -127,17 +128,17 @@ class DataTest {
     }
 
     @Test
-    void aValueOfTheLargestSizeFits() throws Exception {
+    void key_maxValueSize_isRead() throws Exception {
         InspectLine large = InspectLine.of(new KeyView("L2E=", 1, 2, 3, null, 1572864L, "A".repeat(2 << 20)));
-        try (ScriptedAgent agent = agent(ScriptedAgent.lines(HEAD, large, END));
-                DataStream keys = client().key(new byte[] {'/', 'a'}, DataQuery.all(), SOON)) {
+        try (FakeAgent agent = agent(FakeAgent.lines(HEADER, large, TRAILER));
+                DataStream keys = client().key(new byte[] {'/', 'a'}, DataQuery.all(), TIMEOUT)) {
             assertEquals(large, keys.next());
-            assertEquals("/v1/keys/%2Fa", agent.received().get(0).target());
+            assertEquals("/v1/keys/%2Fa", agent.requests().get(0).target());
         }
     }
 
     @Test
-    void anyBytesMakeAPathSegment() {
+    void routes_percentEncodeAnyBytes() {
         assertEquals(
                 "/v1/keys/%2Fa-b_c%2E%20%00%FF",
                 Routes.key(new byte[] {'/', 'a', '-', 'b', '_', 'c', '.', ' ', 0, -1}));
@@ -145,16 +146,16 @@ class DataTest {
     }
 
     @Test
-    void aDownloadThatIsCutShortIsNoticed() throws Exception {
-        ScriptedAgent.Script cut = ScriptedAgent.raw(
+    void snapshot_truncatedDownload_throws() throws Exception {
+        FakeAgent.Script truncated = FakeAgent.raw(
                 "HTTP/1.1 200 OK\r\nContent-Type: application/octet-stream\r\n" + "Content-Length: 10\r\n\r\n12345");
-        try (ScriptedAgent agent = agent(cut);
-                Download download = client().snapshot("etcd 2", SOON)) {
+        try (FakeAgent agent = agent(truncated);
+                Download download = client().snapshot("etcd 2", TIMEOUT)) {
             byte[] bytes = new byte[100];
             assertEquals(10, download.contentLength());
             assertEquals(5, download.read(bytes));
             assertThrows(AgentUnreachableException.class, () -> download.read(bytes));
-            assertTrue(agent.received().get(0).target().endsWith("?member=etcd%202"));
+            assertTrue(agent.requests().get(0).target().endsWith("?member=etcd%202"));
         }
     }
 }

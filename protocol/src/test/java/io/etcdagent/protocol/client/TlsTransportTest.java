@@ -7,8 +7,8 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.protocol.AlarmsView;
 import io.etcdagent.protocol.client.AgentUnreachableException.Reason;
-import io.etcdagent.protocol.client.TestAuthority.Issued;
-import io.etcdagent.protocol.client.TestAuthority.KeyForm;
+import io.etcdagent.protocol.client.TestCa.Issued;
+import io.etcdagent.protocol.client.TestCa.KeyFormat;
 import io.etcdagent.protocol.tls.TlsFilesException;
 import java.io.IOException;
 import java.io.OutputStream;
@@ -34,133 +34,143 @@ import org.junit.jupiter.params.provider.ValueSource;
 @TestInstance(TestInstance.Lifecycle.PER_CLASS)
 final class TlsTransportTest {
 
-    private static final Duration LONG = Duration.ofSeconds(60);
-    private static final Duration SHORT = Duration.ofMillis(400);
-    private static final AlarmsView ANSWER = new AlarmsView(List.of());
+    private static final Duration LONG_TIMEOUT = Duration.ofSeconds(60);
+    private static final Duration SHORT_TIMEOUT = Duration.ofMillis(400);
+    private static final AlarmsView RESPONSE = new AlarmsView(List.of());
     private static final InetAddress HOST = InetAddress.getLoopbackAddress();
-    private static final String HERE = "IP:127.0.0.1,DNS:localhost";
+    private static final String LOCALHOST_SANS = "IP:127.0.0.1,DNS:localhost";
 
     @TempDir
     private static Path directory;
 
-    private TestAuthority authority;
-    private TestAuthority other;
+    private TestCa authority;
+    private TestCa otherAuthority;
     private Issued server;
     private Issued client;
 
     @BeforeAll
     void issue() throws IOException {
-        authority = TestAuthority.create(directory.resolve("pki"));
-        other = TestAuthority.create(directory.resolve("other"));
-        server = authority.issue("server", HERE);
+        authority = TestCa.create(directory.resolve("pki"));
+        otherAuthority = TestCa.create(directory.resolve("other"));
+        server = authority.issue("server", LOCALHOST_SANS);
         client = authority.issue("client", "DNS:controller");
     }
 
-    private ScriptedTlsAgent agent(Issued own) throws Exception {
-        return new ScriptedTlsAgent(own, authority.ca(), ScriptedAgent.json(ANSWER));
+    private FakeTlsAgent agent(Issued identity) throws Exception {
+        return new FakeTlsAgent(identity, authority.ca(), FakeAgent.json(RESPONSE));
     }
 
-    private static AgentClient client(int port, Issued own, Path ca, Duration timeout) throws TlsFilesException {
+    private static AgentClient client(int port, Issued identity, Path ca, Duration timeout) throws TlsFilesException {
         AgentAddress address = new AgentAddress("127.0.0.1", port);
-        return new AgentClient(new TlsTransport(address, own.cert(), own.key(), ca), timeout);
+        return new AgentClient(new TlsTransport(address, identity.cert(), identity.key(), ca), timeout);
     }
 
-    private static AgentUnreachableException refused(AgentClient client) {
+    private static AgentUnreachableException assertUnreachable(AgentClient client) {
         return assertThrows(AgentUnreachableException.class, client::alarms);
     }
 
     @ParameterizedTest
     @CsvSource({"EC,PKCS8", "EC,TRADITIONAL", "RSA,PKCS8", "RSA,TRADITIONAL"})
-    void privateKeysInAllUsualFormatsAreAccepted(String algorithm, KeyForm form) throws Exception {
-        Issued own = authority.issue("client-" + algorithm + "-" + form, "DNS:controller", algorithm, form);
-        String header = Files.readString(own.key()).lines().findFirst().orElseThrow();
+    void connect_acceptsCommonKeyFormats(String algorithm, KeyFormat format) throws Exception {
+        Issued identity = authority.issue("client-" + algorithm + "-" + format, "DNS:controller", algorithm, format);
+        String header = Files.readString(identity.key()).lines().findFirst().orElseThrow();
         assertEquals(
-                form == KeyForm.PKCS8 ? "-----BEGIN PRIVATE KEY-----" : "-----BEGIN " + algorithm + " PRIVATE KEY-----",
+                format == KeyFormat.PKCS8
+                        ? "-----BEGIN PRIVATE KEY-----"
+                        : "-----BEGIN " + algorithm + " PRIVATE KEY-----",
                 header);
-        try (ScriptedTlsAgent agent = agent(server)) {
-            assertEquals(ANSWER, client(agent.port(), own, authority.ca(), LONG).alarms());
-            assertEquals(List.of("TLSv1.3 CN=client-" + algorithm + "-" + form), agent.clients());
+        try (FakeTlsAgent agent = agent(server)) {
+            assertEquals(
+                    RESPONSE,
+                    client(agent.port(), identity, authority.ca(), LONG_TIMEOUT).alarms());
+            assertEquals(List.of("TLSv1.3 CN=client-" + algorithm + "-" + format), agent.clients());
         }
     }
 
     @Test
-    void anAgentWithoutAValidCertificateForItsHostGetsNoRequest() throws Exception {
-        try (ScriptedTlsAgent agent = agent(server)) {
-            AgentUnreachableException untrusted = refused(client(agent.port(), client, other.ca(), LONG));
+    void connect_invalidServerCertificate_sendsNoRequest() throws Exception {
+        try (FakeTlsAgent agent = agent(server)) {
+            AgentUnreachableException untrusted =
+                    assertUnreachable(client(agent.port(), client, otherAuthority.ca(), LONG_TIMEOUT));
             assertEquals(Reason.SERVER_CERTIFICATE_UNTRUSTED, untrusted.reason(), untrusted.getMessage());
             assertTrue(untrusted.remedy().contains("--cacert"), untrusted.remedy());
         }
-        for (Issued unfit : List.of(
+        for (Issued invalid : List.of(
                 authority.issue("elsewhere", "DNS:elsewhere.example,IP:192.0.2.1"),
-                authority.issueForClients("no-server", HERE),
-                authority.issueExpired("old", HERE))) {
-            try (ScriptedTlsAgent agent = agent(unfit)) {
-                AgentUnreachableException refused = refused(client(agent.port(), client, authority.ca(), LONG));
-                assertEquals(Reason.SERVER_CERTIFICATE_UNTRUSTED, refused.reason(), refused.getMessage());
-                assertEquals(List.of(), agent.received());
+                authority.issueForClients("no-server", LOCALHOST_SANS),
+                authority.issueExpired("old", LOCALHOST_SANS))) {
+            try (FakeTlsAgent agent = agent(invalid)) {
+                AgentUnreachableException failure =
+                        assertUnreachable(client(agent.port(), client, authority.ca(), LONG_TIMEOUT));
+                assertEquals(Reason.SERVER_CERTIFICATE_UNTRUSTED, failure.reason(), failure.getMessage());
+                assertEquals(List.of(), agent.requests());
             }
         }
     }
 
     @Test
-    void aRefusedClientCertificateIsNamedAsTheReason() throws Exception {
-        try (ScriptedTlsAgent agent = agent(server)) {
-            for (Issued own : List.of(
-                    other.issue("stranger", "DNS:controller"),
+    void connect_clientCertificateRejected_reportsReason() throws Exception {
+        try (FakeTlsAgent agent = agent(server)) {
+            for (Issued identity : List.of(
+                    otherAuthority.issue("stranger", "DNS:controller"),
                     authority.issueExpired("old-client", "DNS:controller"))) {
-                AgentUnreachableException refused = refused(client(agent.port(), own, authority.ca(), LONG));
-                assertEquals(Reason.CLIENT_CERTIFICATE_REJECTED, refused.reason(), refused.getMessage());
-                assertTrue(refused.remedy().contains("ETCD_AGENT_LISTEN_CACERT"), refused.remedy());
+                AgentUnreachableException failure =
+                        assertUnreachable(client(agent.port(), identity, authority.ca(), LONG_TIMEOUT));
+                assertEquals(Reason.CLIENT_CERTIFICATE_REJECTED, failure.reason(), failure.getMessage());
+                assertTrue(failure.remedy().contains("ETCD_AGENT_LISTEN_CACERT"), failure.remedy());
             }
-            assertEquals(List.of(), agent.received());
+            assertEquals(List.of(), agent.requests());
         }
     }
 
     @Test
-    void aMissingListenerAndMissingTlsAreNamedAsTheReason() throws Exception {
+    void connect_noTlsOrNoListener_reportsReason() throws Exception {
         try (ServerSocket plain = new ServerSocket(0, 5, HOST)) {
-            Thread talker = new Thread(() -> answerPlainly(plain));
-            talker.setDaemon(true);
-            talker.start();
-            AgentUnreachableException noTls = refused(client(plain.getLocalPort(), client, authority.ca(), LONG));
+            Thread serverThread = new Thread(() -> respondWithoutTls(plain));
+            serverThread.setDaemon(true);
+            serverThread.start();
+            AgentUnreachableException noTls =
+                    assertUnreachable(client(plain.getLocalPort(), client, authority.ca(), LONG_TIMEOUT));
             assertEquals(Reason.TLS_HANDSHAKE_FAILED, noTls.reason(), noTls.getMessage());
         }
         // The port is bound, so that nobody else can listen on it.
-        try (Socket taken = new Socket()) {
-            taken.bind(new InetSocketAddress(HOST, 0));
-            AgentUnreachableException nobody = refused(client(taken.getLocalPort(), client, authority.ca(), LONG));
-            assertEquals(Reason.NOT_LISTENING, nobody.reason(), nobody.getMessage());
+        try (Socket boundSocket = new Socket()) {
+            boundSocket.bind(new InetSocketAddress(HOST, 0));
+            AgentUnreachableException notListening =
+                    assertUnreachable(client(boundSocket.getLocalPort(), client, authority.ca(), LONG_TIMEOUT));
+            assertEquals(Reason.NOT_LISTENING, notListening.reason(), notListening.getMessage());
         }
     }
 
-    private static void answerPlainly(ServerSocket plain) {
-        try (Socket asked = plain.accept()) {
-            asked.getInputStream().read(new byte[8]);
-            asked.getOutputStream().write("HTTP/1.1 400 Bad Request\r\n\r\n".getBytes(StandardCharsets.US_ASCII));
-            asked.getInputStream().transferTo(OutputStream.nullOutputStream());
+    private static void respondWithoutTls(ServerSocket plain) {
+        try (Socket socket = plain.accept()) {
+            socket.getInputStream().read(new byte[8]);
+            socket.getOutputStream().write("HTTP/1.1 400 Bad Request\r\n\r\n".getBytes(StandardCharsets.US_ASCII));
+            socket.getInputStream().transferTo(OutputStream.nullOutputStream());
         } catch (IOException e) {
             return;
         }
     }
 
     @Test
-    void aSlowHandshakeEndsAtTheDeadline() throws Exception {
-        try (ServerSocket dripping = new ServerSocket(0, 5, HOST)) {
-            Thread talker = new Thread(() -> drip(dripping));
-            talker.setDaemon(true);
-            talker.start();
-            AgentClient asking = client(dripping.getLocalPort(), client, authority.ca(), SHORT);
-            AgentUnreachableException late = assertTimeoutPreemptively(LONG, () -> refused(asking));
-            assertEquals(Reason.TIMED_OUT, late.reason(), late.getMessage());
+    void connect_slowHandshake_timesOut() throws Exception {
+        try (ServerSocket slowServer = new ServerSocket(0, 5, HOST)) {
+            Thread serverThread = new Thread(() -> sendSlowly(slowServer));
+            serverThread.setDaemon(true);
+            serverThread.start();
+            AgentClient agentClient = client(slowServer.getLocalPort(), client, authority.ca(), SHORT_TIMEOUT);
+            AgentUnreachableException failure =
+                    assertTimeoutPreemptively(LONG_TIMEOUT, () -> assertUnreachable(agentClient));
+            assertEquals(Reason.TIMED_OUT, failure.reason(), failure.getMessage());
         }
     }
 
     /** Sends the head of a TLS record of 16 KiB, and then a single byte of it now and then. */
-    private static void drip(ServerSocket server) {
-        try (Socket asked = server.accept()) {
-            asked.getOutputStream().write(new byte[] {0x16, 3, 3, 0x40, 0});
+    private static void sendSlowly(ServerSocket server) {
+        try (Socket socket = server.accept()) {
+            socket.getOutputStream().write(new byte[] {0x16, 3, 3, 0x40, 0});
             while (true) {
-                asked.getOutputStream().write(1);
+                socket.getOutputStream().write(1);
                 TimeUnit.MILLISECONDS.sleep(50);
             }
         } catch (IOException | InterruptedException e) {
@@ -169,18 +179,18 @@ final class TlsTransportTest {
     }
 
     @Test
-    void filesThatCannotBeUsedAreNamed() throws Exception {
-        assertNamed(client.cert(), server.key(), authority.ca(), "is not the key of the certificate");
-        assertNamed(directory.resolve("none.pem"), client.key(), authority.ca(), "none.pem: no such file");
-        assertNamed(client.cert(), client.cert(), authority.ca(), "no PEM private key");
-        assertNamed(client.cert(), client.key(), client.key(), "-key.pem: ");
+    void constructor_invalidFiles_namesFile() throws Exception {
+        assertFileError(client.cert(), server.key(), authority.ca(), "is not the key of the certificate");
+        assertFileError(directory.resolve("none.pem"), client.key(), authority.ca(), "none.pem: no such file");
+        assertFileError(client.cert(), client.cert(), authority.ca(), "no PEM private key");
+        assertFileError(client.cert(), client.key(), client.key(), "-key.pem: ");
     }
 
-    private static void assertNamed(Path cert, Path key, Path ca, String words) {
+    private static void assertFileError(Path cert, Path key, Path ca, String expectedMessage) {
         AgentAddress address = new AgentAddress("db1", 2390);
-        TlsFilesException unusable =
+        TlsFilesException failure =
                 assertThrows(TlsFilesException.class, () -> new TlsTransport(address, cert, key, ca));
-        assertTrue(String.valueOf(unusable.getMessage()).contains(words), unusable.getMessage());
+        assertTrue(String.valueOf(failure.getMessage()).contains(expectedMessage), failure.getMessage());
     }
 
     @ParameterizedTest
@@ -192,13 +202,13 @@ final class TlsTransportTest {
         "[fe80::1]:9000,[fe80::1]:9000",
         "[::1],[::1]:2390"
     })
-    void anAddressIsReadAsPeopleWriteIt(String text, String address) {
+    void parseAddress_acceptsCommonForms(String text, String address) {
         assertEquals(address, AgentAddress.parse(text).toString());
     }
 
     @ParameterizedTest
     @ValueSource(strings = {"", ":2390", "db1:", "db1:x", "db1:0", "db1:65536", "https://db1:2390", "[::1", "a b"})
-    void whatIsNoAddressIsRefused(String text) {
+    void parseAddress_malformed_throws(String text) {
         assertThrows(IllegalArgumentException.class, () -> AgentAddress.parse(text));
     }
 }

@@ -36,11 +36,11 @@ import org.junit.jupiter.api.io.TempDir;
 @Timeout(600)
 class UnixSocketTransportTest {
 
-    private static final Duration LONG = Duration.ofSeconds(60);
-    private static final Duration SHORT = Duration.ofMillis(300);
+    private static final Duration LONG_TIMEOUT = Duration.ofSeconds(60);
+    private static final Duration SHORT_TIMEOUT = Duration.ofMillis(300);
 
     /** More than the kernel buffers for somebody who does not read. */
-    private static final byte[] MUCH = new byte[16 << 20];
+    private static final byte[] LARGE_PAYLOAD = new byte[16 << 20];
 
     @TempDir
     private Path directory;
@@ -59,104 +59,104 @@ class UnixSocketTransportTest {
     }
 
     @Test
-    void connectingWaitsForRoomInTheQueue() throws Exception {
-        List<SocketChannel> queue = fillQueue();
-        Started<Connection> opening = new Started<>(() -> open(LONG));
-        opening.awaitIn("connect");
-        for (int i = 0; i < queue.size(); i++) {
+    void connect_backlogFull_waitsForSpace() throws Exception {
+        List<SocketChannel> backlog = fillBacklog();
+        BackgroundCall<Connection> connectCall = new BackgroundCall<>(() -> open(LONG_TIMEOUT));
+        connectCall.awaitBlockedIn("connect");
+        for (int i = 0; i < backlog.size(); i++) {
             server.accept().close();
         }
-        try (Connection connection = opening.end();
+        try (Connection connection = connectCall.get();
                 SocketChannel accepted = server.accept()) {
             accepted.write(ByteBuffer.wrap(new byte[] {7}));
             assertEquals(7, read(connection));
         }
-        close(queue);
+        close(backlog);
     }
 
     @Test
-    void aClosedListenerRefusesTheConnectionsInItsQueue() throws Exception {
-        List<SocketChannel> queue = fillQueue();
-        Started<Reason> opening = new Started<>(() -> reasonOf(socket(), LONG));
-        opening.awaitIn("connect");
+    void connect_listenerClosesWhileWaiting_reportsRefused() throws Exception {
+        List<SocketChannel> backlog = fillBacklog();
+        BackgroundCall<Reason> connectCall = new BackgroundCall<>(() -> connectFailure(socket(), LONG_TIMEOUT));
+        connectCall.awaitBlockedIn("connect");
         server.close();
-        assertEquals(Reason.SOCKET_REFUSED, opening.end());
-        close(queue);
+        assertEquals(Reason.SOCKET_REFUSED, connectCall.get());
+        close(backlog);
     }
 
     @Test
-    void aQueueThatStaysFullMeansThatTheAgentIsBusy() throws Exception {
-        List<SocketChannel> queue = fillQueue();
-        assertEquals(Reason.BUSY, reasonOf(socket(), SHORT));
-        close(queue);
+    void connect_backlogStaysFull_reportsBusy() throws Exception {
+        List<SocketChannel> backlog = fillBacklog();
+        assertEquals(Reason.BUSY, connectFailure(socket(), SHORT_TIMEOUT));
+        close(backlog);
     }
 
     @Test
-    void withoutAListenerTheReasonSaysWhetherThereIsASocket() throws Exception {
+    void connect_noListener_distinguishesMissingFromRefused() throws Exception {
         Path file = Files.createFile(directory.resolve("file"));
-        assertEquals(Reason.SOCKET_MISSING, reasonOf(file.resolve("s"), LONG));
-        assertEquals(Reason.SOCKET_MISSING, reasonOf(directory.resolve("none/s"), LONG));
-        assertEquals(Reason.SOCKET_REFUSED, reasonOf(file, LONG));
-        assertEquals(Reason.SOCKET_REFUSED, reasonOf(directory, LONG));
+        assertEquals(Reason.SOCKET_MISSING, connectFailure(file.resolve("s"), LONG_TIMEOUT));
+        assertEquals(Reason.SOCKET_MISSING, connectFailure(directory.resolve("none/s"), LONG_TIMEOUT));
+        assertEquals(Reason.SOCKET_REFUSED, connectFailure(file, LONG_TIMEOUT));
+        assertEquals(Reason.SOCKET_REFUSED, connectFailure(directory, LONG_TIMEOUT));
         server.close();
-        assertEquals(Reason.SOCKET_REFUSED, reasonOf(socket(), LONG));
+        assertEquals(Reason.SOCKET_REFUSED, connectFailure(socket(), LONG_TIMEOUT));
     }
 
     /** Tests may run as root, to whom access is never denied. So this only checks how exceptions are interpreted. */
     @Test
-    void whatAnErrorMeansDoesNotDependOnItsLanguage() {
-        UnixSocketTransport here = new UnixSocketTransport(socket());
+    void reason_isIndependentOfLocale() {
+        UnixSocketTransport existing = new UnixSocketTransport(socket());
         UnixSocketTransport missing = new UnixSocketTransport(directory.resolve("none"));
-        assertEquals(Reason.PERMISSION_DENIED, here.reason(new BindException("Keine Berechtigung")));
+        assertEquals(Reason.PERMISSION_DENIED, existing.reason(new BindException("Keine Berechtigung")));
         assertEquals(Reason.SOCKET_REFUSED, missing.reason(new ConnectException("Verbindungsaufbau abgelehnt")));
         assertEquals(
                 Reason.SOCKET_MISSING, missing.reason(new SocketException("Datei oder Verzeichnis nicht gefunden")));
-        assertEquals(Reason.CONNECTION_LOST, here.reason(new SocketException("No such file or directory")));
+        assertEquals(Reason.CONNECTION_LOST, existing.reason(new SocketException("No such file or directory")));
     }
 
     @Test
-    void aReadEndsAtTheDeadlineThatWasSetLast() throws Exception {
-        try (Connection connection = open(LONG);
+    void read_usesLatestTimeout() throws Exception {
+        try (Connection connection = open(LONG_TIMEOUT);
                 SocketChannel accepted = server.accept()) {
-            connection.setTimeout(SHORT);
-            long began = System.nanoTime();
+            connection.setTimeout(SHORT_TIMEOUT);
+            long startNanos = System.nanoTime();
             assertThrows(IOException.class, () -> read(connection));
             assertTrue(connection.hasTimedOut());
-            assertTrue(System.nanoTime() - began >= SHORT.toNanos() / 2);
+            assertTrue(System.nanoTime() - startNanos >= SHORT_TIMEOUT.toNanos() / 2);
             assertEquals(-1, accepted.read(ByteBuffer.allocate(1)));
         }
     }
 
     @Test
-    void aWriteToSomebodyWhoDoesNotReadEndsAtTheDeadline() throws Exception {
-        try (Connection connection = open(SHORT);
+    void write_peerNotReading_timesOut() throws Exception {
+        try (Connection connection = open(SHORT_TIMEOUT);
                 SocketChannel accepted = server.accept()) {
-            assertThrows(IOException.class, () -> connection.out().write(MUCH));
+            assertThrows(IOException.class, () -> connection.out().write(LARGE_PAYLOAD));
             assertTrue(connection.hasTimedOut());
             assertTrue(accepted.isOpen());
         }
     }
 
     @Test
-    void closingAndInterruptingEndAReadAndAWrite() throws Exception {
+    void closeOrInterrupt_unblocksReadAndWrite() throws Exception {
         for (boolean close : new boolean[] {true, false}) {
             for (boolean reads : new boolean[] {true, false}) {
-                try (Connection connection = open(LONG);
+                try (Connection connection = open(LONG_TIMEOUT);
                         SocketChannel accepted = server.accept()) {
-                    Started<Boolean> waiting = new Started<>(() -> {
+                    BackgroundCall<Boolean> call = new BackgroundCall<>(() -> {
                         assertThrows(IOException.class, () -> {
                             if (reads) {
                                 read(connection);
                             } else {
-                                connection.out().write(MUCH);
+                                connection.out().write(LARGE_PAYLOAD);
                             }
                         });
                         return Thread.currentThread().isInterrupted();
                     });
-                    waiting.awaitIn(reads ? "read" : "write");
-                    Runnable end = close ? connection::close : waiting.thread::interrupt;
-                    end.run();
-                    assertEquals(!close, waiting.end());
+                    call.awaitBlockedIn(reads ? "read" : "write");
+                    Runnable cancel = close ? connection::close : call.thread::interrupt;
+                    cancel.run();
+                    assertEquals(!close, call.get());
                     assertFalse(connection.hasTimedOut());
                     assertTrue(accepted.isOpen());
                 }
@@ -165,20 +165,20 @@ class UnixSocketTransportTest {
     }
 
     @Test
-    void nothingOfAConnectionIsLeft() throws Exception {
-        Set<Thread> others = Thread.getAllStackTraces().keySet();
-        long before = descriptors();
+    void close_leaksNoDescriptorsOrThreads() throws Exception {
+        Set<Thread> existingThreads = Thread.getAllStackTraces().keySet();
+        long before = countOpenFiles();
         for (int i = 0; i < 20; i++) {
-            Connection connection = open(LONG);
+            Connection connection = open(LONG_TIMEOUT);
             server.accept().close();
             assertEquals(-1, read(connection));
             connection.close();
         }
-        long after = descriptors();
+        long after = countOpenFiles();
         assertTrue(after < before + 20, () -> before + " became " + after);
         for (Thread thread : Thread.getAllStackTraces().keySet()) {
-            if (thread.getName().equals("agent-connection-timer") && !others.contains(thread)) {
-                thread.join(LONG.toMillis() / 2);
+            if (thread.getName().equals("agent-connection-timer") && !existingThreads.contains(thread)) {
+                thread.join(LONG_TIMEOUT.toMillis() / 2);
                 assertFalse(thread.isAlive());
             }
         }
@@ -188,33 +188,33 @@ class UnixSocketTransportTest {
         return directory.resolve("s");
     }
 
-    private Connection open(Duration wait) throws AgentUnreachableException {
-        return new UnixSocketTransport(socket()).connect(wait);
+    private Connection open(Duration timeout) throws AgentUnreachableException {
+        return new UnixSocketTransport(socket()).connect(timeout);
     }
 
     private static int read(Connection connection) throws IOException {
-        byte[] one = new byte[1];
-        return connection.in().read(one, 0, 1) < 0 ? -1 : one[0];
+        byte[] buffer = new byte[1];
+        return connection.in().read(buffer, 0, 1) < 0 ? -1 : buffer[0];
     }
 
-    private static Reason reasonOf(Path path, Duration wait) {
+    private static Reason connectFailure(Path path, Duration timeout) {
         UnixSocketTransport transport = new UnixSocketTransport(path);
-        return assertThrows(AgentUnreachableException.class, () -> transport.connect(wait))
+        return assertThrows(AgentUnreachableException.class, () -> transport.connect(timeout))
                 .reason();
     }
 
     /** Connects until the kernel accepts no more connections, and returns them. */
-    private List<SocketChannel> fillQueue() throws IOException {
-        List<SocketChannel> queue = new ArrayList<>();
+    private List<SocketChannel> fillBacklog() throws IOException {
+        List<SocketChannel> backlog = new ArrayList<>();
         while (true) {
             SocketChannel channel = SocketChannel.open(StandardProtocolFamily.UNIX);
             channel.configureBlocking(false);
             try {
                 channel.connect(UnixDomainSocketAddress.of(socket()));
-                queue.add(channel);
+                backlog.add(channel);
             } catch (SocketException e) {
                 channel.close();
-                return queue;
+                return backlog;
             }
         }
     }
@@ -225,32 +225,32 @@ class UnixSocketTransportTest {
         }
     }
 
-    private static long descriptors() throws IOException {
-        try (Stream<Path> open = Files.list(Path.of("/proc/self/fd"))) {
-            return open.count();
+    private static long countOpenFiles() throws IOException {
+        try (Stream<Path> files = Files.list(Path.of("/proc/self/fd"))) {
+            return files.count();
         }
     }
 
     /** A call in another thread. */
-    private static final class Started<T> {
+    private static final class BackgroundCall<T> {
 
         private final FutureTask<T> task;
         private final Thread thread;
 
-        Started(Callable<T> call) {
+        BackgroundCall(Callable<T> call) {
             task = new FutureTask<>(call);
             thread = new Thread(task);
             thread.setDaemon(true);
             thread.start();
         }
 
-        T end() throws Exception {
-            return task.get(LONG.toSeconds(), TimeUnit.SECONDS);
+        T get() throws Exception {
+            return task.get(LONG_TIMEOUT.toSeconds(), TimeUnit.SECONDS);
         }
 
         /** Waits until the thread reads or writes in the JDK's channel, in {@code read} or, since 21, {@code blockingRead}. */
-        void awaitIn(String method) throws InterruptedException {
-            for (long began = System.nanoTime(); System.nanoTime() - began < LONG.toNanos(); ) {
+        void awaitBlockedIn(String method) throws InterruptedException {
+            for (long startNanos = System.nanoTime(); System.nanoTime() - startNanos < LONG_TIMEOUT.toNanos(); ) {
                 for (StackTraceElement frame : thread.getStackTrace()) {
                     if (frame.getClassName().equals("sun.nio.ch.SocketChannelImpl")
                             && frame.getMethodName().toLowerCase(Locale.ROOT).contains(method)) {

@@ -43,7 +43,7 @@ class MessagesTest {
 
     @ParameterizedTest
     @MethodSource("samples")
-    void everyMessageIsWrittenOnOneLineAndReadBack(Record message) throws MalformedMessageException {
+    void everyMessage_roundTripsOnOneLine(Record message) throws MalformedMessageException {
         String line = Messages.toJson(message);
         assertFalse(line.contains("\n") || line.contains("null"), line);
         assertEquals(message, Messages.read(utf8(line), message.getClass()));
@@ -54,25 +54,26 @@ class MessagesTest {
     /** Loads the classes again each time, as in a new process. */
     @RepeatedTest(30)
     @Tag("long")
-    void anyThreadMayBeTheFirst() throws Exception {
-        try (URLClassLoader process = new URLClassLoader(classPath(), ClassLoader.getPlatformClassLoader())) {
-            Callable<?> first = (Callable<?>) process.loadClass(FirstMessages.class.getName())
+    void firstUse_isThreadSafe() throws Exception {
+        try (URLClassLoader classLoader = new URLClassLoader(classPath(), ClassLoader.getPlatformClassLoader())) {
+            Callable<?> firstUse = (Callable<?>) classLoader
+                    .loadClass(ConcurrentFirstUse.class.getName())
                     .getConstructor()
                     .newInstance();
-            assertEquals(Samples.full(OperationView.class).toString(), first.call());
+            assertEquals(Samples.full(OperationView.class).toString(), firstUse.call());
         }
     }
 
     private static URL[] classPath() throws MalformedURLException {
         List<URL> urls = new ArrayList<>();
-        for (String part : System.getProperty("java.class.path").split(File.pathSeparator, -1)) {
-            urls.add(Path.of(part).toUri().toURL());
+        for (String entry : System.getProperty("java.class.path").split(File.pathSeparator, -1)) {
+            urls.add(Path.of(entry).toUri().toURL());
         }
         return urls.toArray(URL[]::new);
     }
 
     @Test
-    void fieldsNotKnownAreSkipped() throws MalformedMessageException {
+    void read_unknownFields_areIgnored() throws MalformedMessageException {
         GateView gate = read(
                 "{\"name\":\"n\",\"weight\":{\"a\":[1,{\"b\":null}]},\"hard\":true,\"passed\":false,\"evidence\":\"e\",\"z\":1.5}",
                 GateView.class);
@@ -80,17 +81,17 @@ class MessagesTest {
     }
 
     @Test
-    void theStrictReaderRefusesUnknownFieldsHoweverDeepTheyGo() throws MalformedMessageException {
+    void readStrict_unknownField_throwsAtAnyDepth() throws MalformedMessageException {
         UnlockRequest unlock = new UnlockRequest("op-1", "its host burnt", true);
         assertEquals(unlock, Messages.readStrict(Messages.toBytes(unlock), UnlockRequest.class));
-        String misspelt = "{\"kind\":\"restart\",\"dryrun\":" + "[".repeat(60_000);
-        MalformedMessageException refused = assertThrows(
-                MalformedMessageException.class, () -> Messages.readStrict(utf8(misspelt), OperationRequest.class));
-        assertTrue(String.valueOf(refused.getMessage()).contains("dryrun"), refused::getMessage);
+        String misspelled = "{\"kind\":\"restart\",\"dryrun\":" + "[".repeat(60_000);
+        MalformedMessageException failure = assertThrows(
+                MalformedMessageException.class, () -> Messages.readStrict(utf8(misspelled), OperationRequest.class));
+        assertTrue(String.valueOf(failure.getMessage()).contains("dryrun"), failure::getMessage);
     }
 
     @Test
-    void whatIsNoMessageIsRefusedWithThePlaceAndTheReason() throws MalformedMessageException {
+    void read_malformedInput_reportsPositionAndReason() throws MalformedMessageException {
         assertMalformed("", GateView.class, "at byte 0");
         assertMalformed("{\"name\":\"n\",\"hard\":maybe}", GateView.class, "not the JSON expected, at byte ");
         // The library words it in one of two ways.
@@ -106,42 +107,42 @@ class MessagesTest {
     }
 
     @Test
-    void nothingButAMalformedMessageComesOfATextCutOff() {
+    void read_truncatedInput_throwsOnlyMalformedMessage() {
         MemberHealth member = new MemberHealth(
                 "1", "etcd-1", "https://a:2379", MemberVerdict.HEALTHY, true, false, 7, 7, 20480, 0, "3.4.23", null);
         byte[] json = Messages.toBytes(new MembersView("cdf8", List.of(member, member), false, 12));
         for (int length = 0; length < json.length; length++) {
-            byte[] part = Arrays.copyOf(json, length);
+            byte[] truncated = Arrays.copyOf(json, length);
             assertThrows(
                     MalformedMessageException.class,
-                    () -> Messages.read(part, MembersView.class),
-                    () -> new String(part, StandardCharsets.UTF_8));
+                    () -> Messages.read(truncated, MembersView.class),
+                    () -> new String(truncated, StandardCharsets.UTF_8));
         }
     }
 
     @Test
-    void nothingButAMalformedMessageComesOfDamagedText() {
+    void read_corruptedInput_throwsOnlyMalformedMessage() {
         byte[] json = Messages.toBytes(new UnitView(
                 "etcd.service", "systemd", "active", "running", "0f3a", "2026-11-23T03:00:00Z", 4711, "success"));
         Random random = new Random(42);
-        int refused = 0;
+        int rejected = 0;
         for (int i = 0; i < 2_000; i++) {
-            byte[] damaged = json.clone();
+            byte[] corrupted = json.clone();
             for (int n = random.nextInt(4); n >= 0; n--) {
-                damaged[random.nextInt(damaged.length)] = (byte) random.nextInt(256);
+                corrupted[random.nextInt(corrupted.length)] = (byte) random.nextInt(256);
             }
             try {
-                Messages.read(damaged, UnitView.class);
+                Messages.read(corrupted, UnitView.class);
             } catch (MalformedMessageException e) {
-                refused++;
+                rejected++;
             }
         }
-        assertTrue(refused > 100, "only " + refused + " were refused");
+        assertTrue(rejected > 100, "only " + rejected + " were refused");
     }
 
-    private static void assertMalformed(String json, Class<? extends Record> type, String words) {
-        MalformedMessageException problem = assertThrows(MalformedMessageException.class, () -> read(json, type));
-        assertTrue(String.valueOf(problem.getMessage()).contains(words), problem::getMessage);
+    private static void assertMalformed(String json, Class<? extends Record> type, String expectedMessage) {
+        MalformedMessageException failure = assertThrows(MalformedMessageException.class, () -> read(json, type));
+        assertTrue(String.valueOf(failure.getMessage()).contains(expectedMessage), failure::getMessage);
     }
 
     private static <T extends Record> T read(String json, Class<T> type) throws MalformedMessageException {

@@ -18,18 +18,18 @@ final class Samples {
 
     private static final String TEXT = "a \"quoted\" line\nand another \u00fc \ud83d\udd12";
     private static final String PACKAGE = "io.etcdagent.protocol.";
-    private static final String CLASS = ".class";
+    private static final String CLASS_SUFFIX = ".class";
 
     private Samples() {}
 
     /** Two samples of every message: one with all values, and one without the optional ones. */
     static Stream<Record> all() {
-        return messages().stream().flatMap(type -> Stream.<Record>of(full(type), made(type, false)));
+        return messages().stream().flatMap(type -> Stream.<Record>of(full(type), create(type, false)));
     }
 
     /** A sample with all values. */
     static <T extends Record> T full(Class<T> type) {
-        return made(type, true);
+        return create(type, true);
     }
 
     private static List<Class<? extends Record>> messages() {
@@ -43,8 +43,9 @@ final class Samples {
             try (Stream<Path> files = Files.list(classes.resolve(PACKAGE.replace('.', '/')))) {
                 for (Path file : files.toList()) {
                     String name = file.getFileName().toString();
-                    if (name.endsWith(CLASS)) {
-                        Class<?> type = Class.forName(PACKAGE + name.substring(0, name.length() - CLASS.length()));
+                    if (name.endsWith(CLASS_SUFFIX)) {
+                        Class<?> type =
+                                Class.forName(PACKAGE + name.substring(0, name.length() - CLASS_SUFFIX.length()));
                         if (type.isRecord()) {
                             messages.add(type.asSubclass(Record.class));
                         }
@@ -57,7 +58,7 @@ final class Samples {
         }
     }
 
-    private static <T extends Record> T made(Class<T> type, boolean full) {
+    private static <T extends Record> T create(Class<T> type, boolean full) {
         RecordComponent[] components = type.getRecordComponents();
         Class<?>[] types = new Class<?>[components.length];
         Object[] values = new Object[components.length];
@@ -78,22 +79,22 @@ final class Samples {
         if (type instanceof ParameterizedType list) {
             return full ? List.of(value(list.getActualTypeArguments()[0], true)) : List.of();
         }
-        Class<?> plain = (Class<?>) type;
-        if (plain.isRecord()) {
-            return made(plain.asSubclass(Record.class), full);
+        Class<?> rawType = (Class<?>) type;
+        if (rawType.isRecord()) {
+            return create(rawType.asSubclass(Record.class), full);
         }
-        if (plain.isEnum()) {
-            return Stream.of(plain.getEnumConstants())
+        if (rawType.isEnum()) {
+            return Stream.of(rawType.getEnumConstants())
                     .reduce((first, last) -> full ? first : last)
                     .orElseThrow();
         }
-        return switch (plain.getSimpleName()) {
+        return switch (rawType.getSimpleName()) {
             case "String" -> full ? TEXT : "";
             case "boolean" -> full;
             case "int" -> full ? Integer.MAX_VALUE : 0;
             case "long", "Long" -> full ? Long.MAX_VALUE : 0L;
             case "Double" -> 2.5;
-            default -> throw new AssertionError("no sample of " + plain);
+            default -> throw new AssertionError("no sample of " + rawType);
         };
     }
 }

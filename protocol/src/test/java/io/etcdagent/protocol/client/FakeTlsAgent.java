@@ -1,8 +1,8 @@
 package io.etcdagent.protocol.client;
 
-import io.etcdagent.protocol.client.ScriptedAgent.Connection;
-import io.etcdagent.protocol.client.ScriptedAgent.Received;
-import io.etcdagent.protocol.client.ScriptedAgent.Script;
+import io.etcdagent.protocol.client.FakeAgent.Connection;
+import io.etcdagent.protocol.client.FakeAgent.RecordedRequest;
+import io.etcdagent.protocol.client.FakeAgent.Script;
 import java.io.IOException;
 import java.net.InetAddress;
 import java.nio.file.Path;
@@ -14,19 +14,19 @@ import javax.net.ssl.SSLContext;
 import javax.net.ssl.SSLServerSocket;
 import javax.net.ssl.SSLSocket;
 
-/** Like {@link ScriptedAgent}, but over TLS. It requires a certificate from every client. */
-public final class ScriptedTlsAgent implements AutoCloseable {
+/** Like {@link FakeAgent}, but over TLS. It requires a certificate from every client. */
+public final class FakeTlsAgent implements AutoCloseable {
 
     private final SSLServerSocket server;
     private final Script script;
-    private final List<Received> received = new CopyOnWriteArrayList<>();
+    private final List<RecordedRequest> requests = new CopyOnWriteArrayList<>();
     private final List<String> clients = new CopyOnWriteArrayList<>();
-    private final Set<SSLSocket> open = ConcurrentHashMap.newKeySet();
+    private final Set<SSLSocket> openSockets = ConcurrentHashMap.newKeySet();
 
     /** Listens on 127.0.0.1; the script serves every connection. */
-    public ScriptedTlsAgent(TestAuthority.Issued own, Path clientAuthority, Script script) throws Exception {
+    public FakeTlsAgent(TestCa.Issued identity, Path clientCa, Script script) throws Exception {
         this.script = script;
-        SSLContext context = TlsTransport.context(own.cert(), own.key(), clientAuthority);
+        SSLContext context = TlsTransport.context(identity.cert(), identity.key(), clientCa);
         server = (SSLServerSocket) context.getServerSocketFactory()
                 .createServerSocket(0, 50, InetAddress.getByAddress(new byte[] {127, 0, 0, 1}));
         server.setNeedClientAuth(true);
@@ -39,8 +39,8 @@ public final class ScriptedTlsAgent implements AutoCloseable {
         return server.getLocalPort();
     }
 
-    public List<Received> received() {
-        return received;
+    public List<RecordedRequest> requests() {
+        return requests;
     }
 
     /** The TLS version and the certificate's subject of each client. */
@@ -52,7 +52,7 @@ public final class ScriptedTlsAgent implements AutoCloseable {
         while (!server.isClosed()) {
             try {
                 SSLSocket client = (SSLSocket) server.accept();
-                open.add(client);
+                openSockets.add(client);
                 Thread thread = new Thread(() -> serve(client), "scripted-tls-connection");
                 thread.setDaemon(true);
                 thread.start();
@@ -67,20 +67,20 @@ public final class ScriptedTlsAgent implements AutoCloseable {
             client.startHandshake();
             clients.add(client.getSession().getProtocol() + " "
                     + client.getSession().getPeerPrincipal().getName());
-            Received request = ScriptedAgent.read(client.getInputStream());
-            received.add(request);
-            script.answer(request, new Connection(client.getInputStream(), client.getOutputStream()));
+            RecordedRequest request = FakeAgent.read(client.getInputStream());
+            requests.add(request);
+            script.respond(request, new Connection(client.getInputStream(), client.getOutputStream()));
         } catch (IOException | InterruptedException e) {
             // The client went away, or was not let in, which some tests want.
         } finally {
-            open.remove(client);
+            openSockets.remove(client);
         }
     }
 
     @Override
     public void close() throws IOException {
         server.close();
-        for (SSLSocket client : open) {
+        for (SSLSocket client : openSockets) {
             client.close();
         }
     }

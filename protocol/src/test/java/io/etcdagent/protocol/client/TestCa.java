@@ -10,10 +10,10 @@ import java.util.List;
 import java.util.concurrent.TimeUnit;
 
 /** A certificate authority, made with openssl as operators do it. */
-public final class TestAuthority {
+public final class TestCa {
 
     /** The formats of private keys that are usual for etcd. */
-    public enum KeyForm {
+    public enum KeyFormat {
         PKCS8,
         /** PKCS#1 for RSA, SEC 1 for EC. */
         TRADITIONAL
@@ -22,40 +22,41 @@ public final class TestAuthority {
     /** A certificate and its key, PEM. */
     public record Issued(Path cert, Path key) {}
 
-    private static final int DAYS = 10;
+    private static final int VALIDITY_DAYS = 10;
 
     private final Path directory;
-    private final Issued own;
+    private final Issued root;
 
-    private TestAuthority(Path directory, Issued own) {
+    private TestCa(Path directory, Issued root) {
         this.directory = directory;
-        this.own = own;
+        this.root = root;
     }
 
     /** Creates an authority in a directory of its own. */
-    public static TestAuthority create(Path directory) throws IOException {
+    public static TestCa create(Path directory) throws IOException {
         Files.createDirectories(directory);
-        Issued own = new Issued(directory.resolve("ca.pem"), directory.resolve("ca-key.pem"));
-        List<String> command = withNewKey("/CN=authority " + directory.getFileName(), "EC", own.key());
-        command.addAll(List.of("-x509", "-days", Integer.toString(DAYS), "-addext", "keyUsage=critical,keyCertSign"));
-        command.addAll(List.of("-out", own.cert().toString()));
+        Issued root = new Issued(directory.resolve("ca.pem"), directory.resolve("ca-key.pem"));
+        List<String> command = newKeyCommand("/CN=authority " + directory.getFileName(), "EC", root.key());
+        command.addAll(
+                List.of("-x509", "-days", Integer.toString(VALIDITY_DAYS), "-addext", "keyUsage=critical,keyCertSign"));
+        command.addAll(List.of("-out", root.cert().toString()));
         openssl(command);
-        return new TestAuthority(directory, own);
+        return new TestCa(directory, root);
     }
 
     public Path ca() {
-        return own.cert();
+        return root.cert();
     }
 
     /** Issues a certificate for servers and clients that is valid for ten days. */
     public Issued issue(String name, String subjectAltName) {
-        return issue(name, subjectAltName, "EC", KeyForm.PKCS8);
+        return issue(name, subjectAltName, "EC", KeyFormat.PKCS8);
     }
 
     /** Issues a certificate with a key of that algorithm, EC or RSA, in that format. */
-    public Issued issue(String name, String subjectAltName, String algorithm, KeyForm form) {
-        Issued issued = issue(name, subjectAltName, algorithm, "serverAuth,clientAuth", DAYS);
-        if (form == KeyForm.PKCS8) {
+    public Issued issue(String name, String subjectAltName, String algorithm, KeyFormat format) {
+        Issued issued = issue(name, subjectAltName, algorithm, "serverAuth,clientAuth", VALIDITY_DAYS);
+        if (format == KeyFormat.PKCS8) {
             return issued;
         }
         Path traditional = directory.resolve(name + "-traditional-key.pem");
@@ -65,7 +66,7 @@ public final class TestAuthority {
 
     /** Issues a certificate that is valid only for clients. */
     public Issued issueForClients(String name, String subjectAltName) {
-        return issue(name, subjectAltName, "EC", "clientAuth", DAYS);
+        return issue(name, subjectAltName, "EC", "clientAuth", VALIDITY_DAYS);
     }
 
     /** Issues a certificate that expired yesterday. */
@@ -76,19 +77,22 @@ public final class TestAuthority {
     private Issued issue(String name, String subjectAltName, String algorithm, String usage, int days) {
         Issued issued = new Issued(directory.resolve(name + ".pem"), directory.resolve(name + "-key.pem"));
         Path request = directory.resolve(name + ".csr");
-        List<String> ask = withNewKey("/CN=" + name, algorithm, issued.key());
-        ask.addAll(List.of("-addext", "basicConstraints=critical,CA:FALSE", "-addext", "extendedKeyUsage=" + usage));
-        ask.addAll(List.of("-addext", "subjectAltName=" + subjectAltName, "-out", request.toString()));
-        openssl(ask);
-        List<String> sign = new ArrayList<>(List.of("x509", "-req", "-in", request.toString(), "-CAcreateserial"));
-        sign.addAll(List.of("-CA", own.cert().toString(), "-CAkey", own.key().toString()));
-        sign.addAll(List.of("-copy_extensions", "copyall", "-days", Integer.toString(days)));
-        sign.addAll(List.of("-out", issued.cert().toString()));
-        openssl(sign);
+        List<String> requestCommand = newKeyCommand("/CN=" + name, algorithm, issued.key());
+        requestCommand.addAll(
+                List.of("-addext", "basicConstraints=critical,CA:FALSE", "-addext", "extendedKeyUsage=" + usage));
+        requestCommand.addAll(List.of("-addext", "subjectAltName=" + subjectAltName, "-out", request.toString()));
+        openssl(requestCommand);
+        List<String> signCommand =
+                new ArrayList<>(List.of("x509", "-req", "-in", request.toString(), "-CAcreateserial"));
+        signCommand.addAll(
+                List.of("-CA", root.cert().toString(), "-CAkey", root.key().toString()));
+        signCommand.addAll(List.of("-copy_extensions", "copyall", "-days", Integer.toString(days)));
+        signCommand.addAll(List.of("-out", issued.cert().toString()));
+        openssl(signCommand);
         return issued;
     }
 
-    private static List<String> withNewKey(String subject, String algorithm, Path key) {
+    private static List<String> newKeyCommand(String subject, String algorithm, Path key) {
         List<String> command = new ArrayList<>(List.of("req", "-new", "-nodes", "-subj", subject));
         command.addAll(List.of("-keyout", key.toString(), "-newkey"));
         command.addAll(

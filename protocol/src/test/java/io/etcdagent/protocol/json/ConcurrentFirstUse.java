@@ -9,35 +9,35 @@ import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
 
 /** Lets several threads write and read the first messages of a process at the same time. Fails if one of them fails. */
-public final class FirstMessages implements Callable<String> {
+public final class ConcurrentFirstUse implements Callable<String> {
 
     private static final int THREADS = 8;
 
     @Override
     public String call() throws Exception {
-        CyclicBarrier together = new CyclicBarrier(THREADS);
+        CyclicBarrier barrier = new CyclicBarrier(THREADS);
         // The library finds its adapters with the class loader of the thread.
-        ClassLoader own = FirstMessages.class.getClassLoader();
-        ExecutorService threads = Executors.newFixedThreadPool(THREADS, work -> {
-            Thread thread = new Thread(work);
-            thread.setContextClassLoader(own);
+        ClassLoader classLoader = ConcurrentFirstUse.class.getClassLoader();
+        ExecutorService threads = Executors.newFixedThreadPool(THREADS, task -> {
+            Thread thread = new Thread(task);
+            thread.setContextClassLoader(classLoader);
             return thread;
         });
         try {
-            Callable<OperationView> roundTrip = () -> roundTrip(together);
-            String seen = "";
-            for (Future<OperationView> one : threads.invokeAll(Collections.nCopies(THREADS, roundTrip))) {
-                seen = one.get().toString();
+            Callable<OperationView> roundTrip = () -> roundTrip(barrier);
+            String result = "";
+            for (Future<OperationView> future : threads.invokeAll(Collections.nCopies(THREADS, roundTrip))) {
+                result = future.get().toString();
             }
-            return seen;
+            return result;
         } finally {
             threads.shutdown();
         }
     }
 
-    private static OperationView roundTrip(CyclicBarrier together) throws Exception {
+    private static OperationView roundTrip(CyclicBarrier barrier) throws Exception {
         OperationView operation = Samples.full(OperationView.class);
-        together.await();
+        barrier.await();
         return Messages.read(Messages.toBytes(operation), OperationView.class);
     }
 }

@@ -24,14 +24,14 @@ import java.util.concurrent.CopyOnWriteArrayList;
  * A server on a real Unix socket that answers as a test has scripted it. A real agent cannot be made to send garbage,
  * to stall, or to lose its connection at a chosen byte.
  */
-public final class ScriptedAgent implements AutoCloseable {
+public final class FakeAgent implements AutoCloseable {
 
     /** A request that was received. */
-    public record Received(String method, String target, String head, String body) {}
+    public record RecordedRequest(String method, String target, String head, String body) {}
 
     /** Answers one request. The connection is closed when this returns or throws. */
     public interface Script {
-        void answer(Received request, Connection connection) throws IOException, InterruptedException;
+        void respond(RecordedRequest request, Connection connection) throws IOException, InterruptedException;
     }
 
     /** The connection to the client. */
@@ -49,17 +49,17 @@ public final class ScriptedAgent implements AutoCloseable {
             send(text.getBytes(StandardCharsets.UTF_8));
         }
 
-        public void send(byte[] all) throws IOException {
-            out.write(all);
+        public void send(byte[] bytes) throws IOException {
+            out.write(bytes);
             out.flush();
         }
 
-        public void chunk(String text) throws IOException {
+        public void sendChunk(String text) throws IOException {
             send(Integer.toHexString(text.getBytes(StandardCharsets.UTF_8).length) + "\r\n" + text + "\r\n");
         }
 
         /** Returns when the client has closed its side. */
-        public void awaitEnd() throws IOException {
+        public void awaitClose() throws IOException {
             in.transferTo(OutputStream.nullOutputStream());
         }
     }
@@ -67,12 +67,12 @@ public final class ScriptedAgent implements AutoCloseable {
     private final Path socket;
     private final ServerSocketChannel server;
     private final Queue<Script> scripts = new ConcurrentLinkedQueue<>();
-    private final List<Received> received = new CopyOnWriteArrayList<>();
-    private final Set<SocketChannel> open = ConcurrentHashMap.newKeySet();
+    private final List<RecordedRequest> requests = new CopyOnWriteArrayList<>();
+    private final Set<SocketChannel> openChannels = ConcurrentHashMap.newKeySet();
     private final Thread acceptor;
 
     /** Listens on {@code socket}. Each script serves one connection, and the last one also all that follow. */
-    public ScriptedAgent(Path socket, Script... scripts) throws IOException {
+    public FakeAgent(Path socket, Script... scripts) throws IOException {
         this.socket = socket;
         this.scripts.addAll(List.of(scripts));
         this.server = ServerSocketChannel.open(StandardProtocolFamily.UNIX);
@@ -82,14 +82,14 @@ public final class ScriptedAgent implements AutoCloseable {
         acceptor.start();
     }
 
-    public List<Received> received() {
-        return received;
+    public List<RecordedRequest> requests() {
+        return requests;
     }
 
     @Override
     public void close() throws IOException {
         server.close();
-        for (SocketChannel channel : open) {
+        for (SocketChannel channel : openChannels) {
             channel.close();
         }
         Files.deleteIfExists(socket);
@@ -119,25 +119,25 @@ public final class ScriptedAgent implements AutoCloseable {
     /** A stream of these lines that ends as it should. */
     public static Script lines(Record... messages) {
         return (request, connection) -> {
-            beginLines(connection);
+            sendStreamHeaders(connection);
             for (Record message : messages) {
-                connection.chunk(Messages.toJson(message) + "\n");
+                connection.sendChunk(Messages.toJson(message) + "\n");
             }
             connection.send("0\r\n\r\n");
         };
     }
 
     /** A stream of these lines, after which the connection is lost. */
-    public static Script brokenLines(Record... messages) {
+    public static Script truncatedLines(Record... messages) {
         return (request, connection) -> {
-            beginLines(connection);
+            sendStreamHeaders(connection);
             for (Record message : messages) {
-                connection.chunk(Messages.toJson(message) + "\n");
+                connection.sendChunk(Messages.toJson(message) + "\n");
             }
         };
     }
 
-    public static void beginLines(Connection connection) throws IOException {
+    public static void sendStreamHeaders(Connection connection) throws IOException {
         connection.send("HTTP/1.1 200 OK\r\nContent-Type: application/x-ndjson\r\nTransfer-Encoding: chunked\r\n\r\n");
     }
 
@@ -145,7 +145,7 @@ public final class ScriptedAgent implements AutoCloseable {
         while (server.isOpen()) {
             try {
                 SocketChannel channel = server.accept();
-                open.add(channel);
+                openChannels.add(channel);
                 Thread thread = new Thread(() -> serve(channel), "scripted-connection");
                 thread.setDaemon(true);
                 thread.start();
@@ -158,19 +158,19 @@ public final class ScriptedAgent implements AutoCloseable {
     private void serve(SocketChannel channel) {
         try (channel) {
             InputStream in = Channels.newInputStream(channel);
-            Received request = read(in);
-            received.add(request);
+            RecordedRequest request = read(in);
+            requests.add(request);
             Script script = scripts.size() > 1 ? scripts.remove() : scripts.element();
-            script.answer(request, new Connection(in, Channels.newOutputStream(channel)));
+            script.respond(request, new Connection(in, Channels.newOutputStream(channel)));
         } catch (IOException | InterruptedException e) {
             // The client went away in the middle, which some tests want.
         } finally {
-            open.remove(channel);
+            openChannels.remove(channel);
         }
     }
 
     /** Reads one request. */
-    static Received read(InputStream in) throws IOException {
+    static RecordedRequest read(InputStream in) throws IOException {
         StringBuilder text = new StringBuilder();
         int bodyStart = -1;
         while (bodyStart < 0) {
@@ -185,8 +185,8 @@ public final class ScriptedAgent implements AutoCloseable {
         while (text.length() - bodyStart < length) {
             readSome(in, text);
         }
-        String[] words = head.split(" ", 3);
-        return new Received(words[0], words[1], head, text.substring(bodyStart));
+        String[] requestLine = head.split(" ", 3);
+        return new RecordedRequest(requestLine[0], requestLine[1], head, text.substring(bodyStart));
     }
 
     private static void readSome(InputStream in, StringBuilder text) throws IOException {
