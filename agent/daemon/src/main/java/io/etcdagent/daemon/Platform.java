@@ -16,6 +16,7 @@ import io.etcdagent.daemon.supervision.Watchdog;
 import io.etcdagent.daemon.time.SystemTime;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.daemon.unit.EtcdUnit;
+import io.etcdagent.daemon.unit.HookType;
 import io.etcdagent.daemon.unit.Hooks;
 import io.etcdagent.daemon.unit.JoinSettings;
 import io.etcdagent.daemon.unit.SystemdHooks;
@@ -82,12 +83,12 @@ class Platform {
 
     /** Returns the hooks that can run while etcd is stopped. */
     Hooks between(AgentConfig config, StateDirectory state) throws UnitException {
-        return new SystemdHooks("between", config.unit());
+        return new SystemdHooks(HookType.RESTART, config.unit());
     }
 
     /** Returns the hooks that run after each backup. */
     BackupSteps backupSteps(AgentConfig config, StateDirectory state, Time time) throws UnitException {
-        return new BackupSteps(SystemdHooks.directory("backup"), new SystemdHooks("backup", config.unit()), time);
+        return new BackupSteps(HookType.BACKUP.directory(), new SystemdHooks(HookType.BACKUP, config.unit()), time);
     }
 
     /** Returns the directories that are searched for etcd's binaries. */

@@ -117,7 +117,7 @@ class ChildProcessPlatform extends Platform {
 
     @Override
     Hooks between(AgentConfig config, StateDirectory state) throws UnitException {
-        return new DirectBetweenSteps(directory.resolve("between.d"), state.path());
+        return new DirectBetweenSteps(directory.resolve("hooks.d"), state.path());
     }
 
     @Override

@@ -86,7 +86,7 @@ public final class TestAgent {
 
     /** The directory with the steps that run between stop and start. A test that needs it creates it. */
     public Path hookDirectory() {
-        return directory.resolve("between.d");
+        return directory.resolve("hooks.d");
     }
 
     Path logFile() {

@@ -153,7 +153,7 @@ final class RequestParser {
     private static void checkHook(@Nullable String hook) throws ApiException {
         require(
                 hook == null || HOOK_NAME.matcher(hook).matches(),
-                "\"hook\" must name a file in /etc/etcd-agent/between.d: lower-case letters, digits, dot, underscore"
+                "\"hook\" must name a file in /etc/etcd-agent/hooks.d: lower-case letters, digits, dot, underscore"
                         + " and hyphen, the first a letter or a digit.");
     }
 

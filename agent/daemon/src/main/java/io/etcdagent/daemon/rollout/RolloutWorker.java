@@ -393,7 +393,7 @@ final class RolloutWorker {
                     RolloutMemberState.FAILED,
                     Rollout.label(own)
                             + " was restarted, and so was its agent, so the result of the step " + step
-                            + " is not known; see: etcd-agentctl operations; journalctl -u 'etcd-agent-between@*'");
+                            + " is not known; see: etcd-agentctl operations; journalctl -u 'etcd-agent-hook@*'");
         } else if (restart.isPresent() && failedVerification()) {
             report(
                     seen,

@@ -10,26 +10,26 @@ import java.util.Set;
 import java.util.regex.Pattern;
 
 /**
- * The directory of the operator's steps. A step runs as root whenever somebody asks the agent for it, so only root may
- * be able to change it.
+ * Validates the hook executables in a directory. Hooks run as root at the request of API clients, so only root may be
+ * able to modify them.
  *
- * @param allowedOwners the user IDs that directory and files may belong to
+ * @param allowedOwners the UIDs that may own the directory and its files
  */
 record HookDirectory(Path directory, Set<Integer> allowedOwners) {
 
-    /** Short enough for the name of the step's unit, which may have at most 255 characters. */
+    /** The length limit keeps the unit name within systemd's maximum of 255 characters. */
     private static final Pattern NAME_PATTERN = Pattern.compile("[a-z0-9][a-z0-9._-]{0,199}");
 
-    /** Bits of a file's mode (inode(7)). */
+    /** File mode bits (inode(7)). */
     private static final int GROUP_OR_WORLD_WRITABLE = 0022;
 
     private static final int EXECUTABLE = 0111;
 
-    /** Why the step must not or cannot run, for operators, as far as this user can see. */
+    /** Returns the reason why the hook is unsafe or cannot run, or empty if all checks pass. */
     Optional<String> blocker(String name) {
         if (!NAME_PATTERN.matcher(name).matches()) {
-            return Optional.of("'" + name + "' is not the name of a step: at most 200 lower-case letters, digits, dots,"
-                    + " underscores and hyphens, the first a letter or a digit");
+            return Optional.of("invalid hook name '" + name + "': use at most 200 lowercase letters, digits, dots,"
+                    + " underscores and hyphens, starting with a letter or digit");
         }
         Path file = directory.resolve(name);
         try {
@@ -37,9 +37,9 @@ record HookDirectory(Path directory, Set<Integer> allowedOwners) {
             if (permissionError.isPresent()) {
                 return permissionError;
             }
-            // A link leads through directories that are not checked.
+            // The directories on the path to a symlink's target would not be checked.
             if (Files.isSymbolicLink(file)) {
-                return Optional.of(file + " is a symbolic link: put the file itself there");
+                return Optional.of(file + " is a symbolic link. Replace it with a regular file");
             }
             permissionError = checkPermissions(file);
             if (permissionError.isPresent()) {
@@ -47,25 +47,25 @@ record HookDirectory(Path directory, Set<Integer> allowedOwners) {
             }
             return Files.isRegularFile(file) && (mode(file) & EXECUTABLE) != 0
                     ? Optional.empty()
-                    : Optional.of(file + " is not an executable file; for a script: chmod 755 " + file);
+                    : Optional.of(file + " is not an executable file. For a script, run: chmod 755 " + file);
         } catch (NoSuchFileException e) {
-            return Optional.of("there is no step " + name + ": " + e.getFile() + " does not exist");
+            return Optional.of("hook " + name + " not found: " + e.getFile() + " does not exist");
         } catch (AccessDeniedException e) {
-            return Optional.of("the step " + name + " cannot be checked: this user may not read " + e.getFile());
+            return Optional.of("cannot check hook " + name + ": permission denied on " + e.getFile());
         } catch (IOException e) {
-            return Optional.of("the step " + name + " cannot be checked: " + e);
+            return Optional.of("cannot check hook " + name + ": " + e);
         }
     }
 
     private Optional<String> checkPermissions(Path path) throws IOException {
         Object owner = Files.getAttribute(path, "unix:uid");
         if (!allowedOwners.contains(owner)) {
-            return Optional.of(path + " belongs to user ID " + owner
-                    + ", who could change it at any time: check what is in it, then 'chown root " + path + "'");
+            return Optional.of(path + " is owned by UID " + owner
+                    + " instead of root. Review its contents, then run: chown root " + path);
         }
         if ((mode(path) & GROUP_OR_WORLD_WRITABLE) != 0) {
-            return Optional.of(path + " is writable for others than its owner: check what is in it, then 'chmod go-w "
-                    + path + "'");
+            return Optional.of(
+                    path + " is group- or world-writable. Review its contents, then run: chmod go-w " + path);
         }
         return Optional.empty();
     }

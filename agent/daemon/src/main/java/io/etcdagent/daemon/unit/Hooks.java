@@ -4,68 +4,65 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
 
-/**
- * The operator's own steps, which run while etcd is down between stop and start. They are executables in
- * {@code /etc/etcd-agent/between.d} that belong to root.
- */
+/** Runs operator-provided hooks: root-owned executables in the directory of a {@link HookType}. */
 public interface Hooks {
 
-    /** A step that was started. It continues if the agent dies. For one thread. */
+    /** A started hook. It keeps running if the agent dies. Not thread-safe. */
     interface RunningHook {
         String name();
 
         /**
-         * The lines that the step printed since the last call, oldest first, as {@link #sanitize} shows them. If there
-         * are very many, some are left out. The last ones can arrive shortly after the step has ended.
+         * Returns the {@linkplain Hooks#sanitize sanitized} output lines since the previous call, oldest first. Lines
+         * may be dropped if there are too many, and the last ones may arrive shortly after the hook exits.
          *
-         * @throws UnitException if they cannot be read now; that says nothing about the step itself
+         * @throws UnitException if the output cannot be read; the hook itself may be unaffected
          */
         List<String> readNewLines() throws UnitException;
 
-        /** The result, if the step has ended by itself; empty while it is running. */
+        /** Returns the result, or empty while the hook is running. */
         Optional<HookResult> result() throws UnitException;
 
         /**
-         * Ends the step, by force if needed, and returns when none of its processes is left. Call this also for a step
-         * that has ended by itself: it may have left processes. Afterwards {@link Hooks#findRunning} does not find the
-         * step.
+         * Stops the hook, forcibly if necessary, and waits until all its processes have exited. Must also be called for
+         * a hook that has finished, because it may have left processes behind. Afterwards, {@link Hooks#findRunning} no
+         * longer returns it.
          *
-         * @param timeout more than the 20 seconds that systemd's unit gives a step between SIGTERM and SIGKILL
-         * @throws UnitException if a process of the step is left after the deadline, or if that is not known
+         * @param timeout must exceed the 20 seconds that the unit allows between SIGTERM and SIGKILL
+         * @throws UnitException if processes remain after the timeout, or if that cannot be determined
          */
         void stop(Duration timeout) throws UnitException;
     }
 
     /**
-     * The result of a step. A step whose result is not known counts as failed.
+     * The result of a hook. An unknown result counts as a failure.
      *
-     * @param message for instance {@code exit status 3}; for a failure, also where to read all of its output
+     * @param message for example {@code exit status 3}; a failure also says where to find the full output
      */
     record HookResult(boolean succeeded, String message) {}
 
-    /** Why this step cannot run, for operators; empty if it can. Asked before anything is stopped. */
+    /** Returns the reason why the hook cannot run, or empty if it can. Called before etcd is stopped. */
     Optional<String> blocker(String name);
 
-    /** Why the step is not needed now, so that etcd is not stopped for it; empty if it is needed. */
+    /** Returns the reason why the hook is unnecessary and etcd need not be stopped, or empty if it is needed. */
     default Optional<String> skipReason(String name) throws UnitException {
         return Optional.empty();
     }
 
     /**
-     * Starts a step and returns at once.
+     * Starts a hook without waiting for it.
      *
-     * @throws UnitException if it was not started: there is an {@link #blocker}, or a step is still running
+     * @throws UnitException if there is a {@link #blocker}, a hook is already running, or the start fails
      */
     RunningHook start(String name) throws UnitException;
 
     /**
-     * The step of that name that an earlier process of this agent started and did not {@linkplain RunningHook#stop end}. A step
-     * that is still running is always found, because etcd must not be started meanwhile.
+     * Returns the hook that a previous agent process started but did not {@linkplain RunningHook#stop stop}. A running
+     * hook is always found, because etcd must not be started while it runs.
      */
     Optional<RunningHook> findRunning(String name) throws UnitException;
 
     /**
-     * A line that a step printed, safe to show on a terminal: a long one is cut, and control characters become question
+     * Makes a line of hook output safe for a terminal by truncating it and replacing control characters with question
      * marks.
      */
     static String sanitize(String line) {
@@ -75,6 +72,6 @@ public interface Hooks {
                 .limit(maxLength)
                 .map(c -> Character.isISOControl(c) && c != '\t' ? '?' : c)
                 .forEach(sanitized::appendCodePoint);
-        return line.codePointCount(0, line.length()) > maxLength ? sanitized + " (cut)" : sanitized.toString();
+        return line.codePointCount(0, line.length()) > maxLength ? sanitized + " (truncated)" : sanitized.toString();
     }
 }

@@ -10,38 +10,39 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
 import java.util.Set;
+import org.jspecify.annotations.Nullable;
 
 /**
- * Runs steps as systemd services, and so as root: {@code etcd-agent-between@NAME.service}, or
- * {@code etcd-agent-backup@NAME.service} for steps that copy backups.
+ * Runs hooks as root, as instances of the systemd template unit of their {@link HookType}.
  *
- * <p>These units have {@code Type=oneshot} and {@code RemainAfterExit=yes}: they are activating while the step runs,
- * and then active (exited) or failed. Without {@code RemainAfterExit=yes} systemd would forget a unit as soon as it has
- * succeeded, as if it had never run.
+ * <p>The units have {@code Type=oneshot} and {@code RemainAfterExit=yes}: they are activating while the hook runs, and
+ * then either active (exited) or failed. Without {@code RemainAfterExit=yes}, systemd would unload a unit as soon as it
+ * succeeds, and its result would be lost.
  */
 public final class SystemdHooks implements Hooks {
 
-    /** The step that reboots the host does not exist until root installs it. */
-    private static final String REBOOT_HOOK_HINT = "; to let this agent reboot the host, run as root: install -m 0755"
-            + " /usr/share/doc/etcd-agent/examples/reboot /etc/etcd-agent/between.d/";
+    /** The reboot hook is opt-in: root has to install it. */
+    private static final String REBOOT_HOOK_HINT =
+            ". To allow the agent to reboot this host, run as root: install -m 0755"
+                    + " /usr/share/doc/etcd-agent/examples/reboot /etc/etcd-agent/hooks.d/";
 
     private static final Duration COMMAND_TIMEOUT = Duration.ofSeconds(10);
 
-    /** More than the unit's TimeoutStopSec. */
+    /** Must exceed the unit's TimeoutStopSec. */
     private static final Duration STOP_TIMEOUT = Duration.ofSeconds(40);
 
     private static final List<String> PROPERTIES =
             List.of("ActiveState", "SubState", "Result", "ExecMainStatus", "InvocationID", "Job", "ControlGroup");
 
     private enum HookState {
-        /** Not running, and without a result: before the first start, after a stop, or after a boot. */
+        /** Not running and no result: never started, stopped, or reset by a reboot. */
         IDLE,
         RUNNING,
         SUCCEEDED,
         FAILED
     }
 
-    private final String kind;
+    private final HookType type;
     private final HookDirectory hookDirectory;
     private final UnitName etcdUnit;
     private final PendingReboot pendingReboot;
@@ -49,17 +50,10 @@ public final class SystemdHooks implements Hooks {
     private final Journalctl journalctl;
     private final Path controlGroups;
 
-    /**
-     * Makes no calls yet.
-     *
-     * @param kind {@code between} or {@code backup}, as in the names of the unit and its directory
-     * @param etcdUnit the unit that runs etcd
-     */
-    public SystemdHooks(String kind, UnitName etcdUnit) {
+    public SystemdHooks(HookType type, UnitName etcdUnit) {
         this(
-                kind,
-                // The directory that the unit uses.
-                new HookDirectory(directory(kind), Set.of(0)),
+                type,
+                new HookDirectory(type.directory(), Set.of(0)),
                 etcdUnit,
                 new PendingReboot(Path.of("/")),
                 new Systemctl(COMMAND_TIMEOUT),
@@ -68,14 +62,14 @@ public final class SystemdHooks implements Hooks {
     }
 
     SystemdHooks(
-            String kind,
+            HookType type,
             HookDirectory hookDirectory,
             UnitName etcdUnit,
             PendingReboot pendingReboot,
             Systemctl systemctl,
             Journalctl journalctl,
             Path controlGroups) {
-        this.kind = kind;
+        this.type = type;
         this.hookDirectory = hookDirectory;
         this.etcdUnit = etcdUnit;
         this.pendingReboot = pendingReboot;
@@ -84,20 +78,15 @@ public final class SystemdHooks implements Hooks {
         this.controlGroups = controlGroups;
     }
 
-    /** The directory with the executables of one kind. */
-    public static Path directory(String kind) {
-        return Path.of("/etc/etcd-agent", kind + ".d");
-    }
-
     /**
-     * The service for a step. All characters of a step's name may be used in an instance name without escaping
+     * Returns the service of a hook. Hook names contain only characters that need no escaping in an instance name
      * (systemd.unit(5), {@code %i}).
      */
     private UnitName unit(String name) {
-        return new UnitName("etcd-agent-" + kind + "@" + executableName(name) + ".service");
+        return new UnitName(type.unitName(executableName(name)));
     }
 
-    /** The executable for a step. All variants of the step that reboots the host use the same one. */
+    /** All variants of the reboot hook share one executable. */
     private static String executableName(String name) {
         return OperationRequest.isRebootHook(name) ? OperationRequest.REBOOT : name;
     }
@@ -117,28 +106,28 @@ public final class SystemdHooks implements Hooks {
         String loadState;
         try {
             loadState = systemctl.show(unit(name), List.of("LoadState")).getOrDefault("LoadState", "nothing");
-            if (isReboot
-                    && !"enabled"
-                            .equals(systemctl
-                                    .show(etcdUnit, List.of("UnitFileState"))
-                                    .get("UnitFileState"))) {
+            if (isReboot && !isEtcdEnabled()) {
                 // The rescue timer does not survive a reboot.
-                return Optional.of(
-                        etcdUnit + " is not enabled, so etcd would stay down after the reboot if this agent did"
-                                + " not come back: systemctl enable " + etcdUnit);
+                return Optional.of(etcdUnit + " is not enabled, so only the agent would start it after the reboot."
+                        + " Run: systemctl enable " + etcdUnit);
             }
         } catch (SystemdException e) {
-            return Optional.of("it is not known whether systemd can run the step: " + e.getMessage());
+            return Optional.of("cannot determine whether systemd can run the hook: " + e.getMessage());
         }
         return switch (loadState) {
             case "loaded" -> Optional.empty();
             case "not-found" ->
-                Optional.of("systemd has no unit etcd-agent-" + kind + "@.service, which comes with this agent and runs"
-                        + " the steps: install it and run 'systemctl daemon-reload'");
+                Optional.of("template unit " + type.templateName()
+                        + " not found. Install it from the etcd-agent package," + " then run: systemctl daemon-reload");
             default ->
-                Optional.of("systemd cannot run " + unit(name) + " (" + loadState + "): 'systemctl status " + unit(name)
-                        + "' says why");
+                Optional.of("systemd cannot load " + unit(name) + " (" + loadState + "). See: systemctl status "
+                        + unit(name));
         };
+    }
+
+    private boolean isEtcdEnabled() throws SystemdException {
+        return "enabled"
+                .equals(systemctl.show(etcdUnit, List.of("UnitFileState")).get("UnitFileState"));
     }
 
     @Override
@@ -152,7 +141,7 @@ public final class SystemdHooks implements Hooks {
         try {
             systemctl.start(hook.unit);
         } catch (SystemdException e) {
-            throw new UnitException("the step " + name + " was not started: " + e.getMessage() + hook.undoStart(), e);
+            throw hook.abortStart(e);
         }
         return hook;
     }
@@ -160,8 +149,8 @@ public final class SystemdHooks implements Hooks {
     /**
      * {@inheritDoc}
      *
-     * <p>This also finds a run that somebody started by hand; the agent then only waits for its end. A failed run is
-     * not found, because systemd has ended its processes.
+     * <p>This also finds a hook that was started manually; the agent then just waits for it. A failed hook is not
+     * returned, because systemd has already killed its processes.
      */
     @Override
     public Optional<RunningHook> findRunning(String name) throws UnitException {
@@ -175,8 +164,8 @@ public final class SystemdHooks implements Hooks {
         private final String name;
         private final UnitName unit;
 
-        /** Present once the run has an id. */
-        private Optional<Journalctl.Follower> output = Optional.empty();
+        /** Null until systemd has assigned an invocation ID. */
+        private Journalctl.@Nullable Follower output;
 
         SystemdHook(String name) {
             this.name = name;
@@ -194,69 +183,68 @@ public final class SystemdHooks implements Hooks {
 
         private HookState state(ServiceProperties properties) throws UnitException {
             return switch (properties.get("ActiveState")) {
-                // With a pending job the unit is about to start. The property is its number, and 0 or missing if there
-                // is none.
+                // A queued job means that the unit is about to start. Job is 0, empty or absent if there is none.
                 case "inactive" ->
                     List.of("", "0").contains(properties.values().getOrDefault("Job", ""))
                             ? HookState.IDLE
                             : HookState.RUNNING;
                 case "failed" -> HookState.FAILED;
                 case "active" -> properties.get("SubState").equals("exited") ? HookState.SUCCEEDED : HookState.RUNNING;
-                // Activating, deactivating, reloading, or a state that this agent does not know: the step may be
-                // running.
+                // Activating, deactivating, reloading or unknown: the hook may be running.
                 default -> HookState.RUNNING;
             };
         }
 
-        /**
-         * Resets the unit before a new run. A start has no effect on an active unit, whose state would be that of the
-         * earlier run.
-         */
+        /** Resets the unit. Starting an active unit is a no-op, so it would report the previous result. */
         void resetPreviousInvocation() throws UnitException {
             HookState state = state(readProperties());
             try {
                 switch (state) {
                     case IDLE -> {}
                     case RUNNING ->
-                        throw new UnitException(unit + " is still running: 'systemctl status " + unit
-                                + "' shows it, 'systemctl stop " + unit + "' stops it");
-                    // This also ends processes that the step may have left.
+                        throw new UnitException(unit + " is still running. Check it with 'systemctl status " + unit
+                                + "', or stop it with 'systemctl stop " + unit + "'");
+                    // This also kills any leftover processes.
                     case SUCCEEDED -> systemctl.stop(unit, STOP_TIMEOUT);
                     case FAILED -> systemctl.resetFailed(unit);
                 }
             } catch (SystemdException e) {
-                throw new UnitException("the result of an earlier run cannot be cleared: " + e.getMessage(), e);
+                throw new UnitException("cannot reset " + unit + ": " + e.getMessage(), e);
             }
         }
 
         /**
-         * Stops the step after a start that seemed to fail, because systemd may have accepted it.
+         * Stops the unit after a failed start request, which systemd may have accepted anyway.
          *
-         * @return a warning if the step could not be stopped, otherwise empty
+         * @return the exception that reports the failed start
          */
-        String undoStart() {
+        UnitException abortStart(SystemdException startError) {
+            String message = "cannot start hook " + name + ": " + startError.getMessage();
             try {
                 systemctl.stop(unit, STOP_TIMEOUT);
-                return "";
+                return new UnitException(message, startError);
             } catch (SystemdException e) {
-                return "; it may still run, see 'systemctl status " + unit + "', because it could not be stopped: "
-                        + e.getMessage();
+                startError.addSuppressed(e);
+                return new UnitException(
+                        message + ". The hook may still be running, because stopping it failed too: " + e.getMessage()
+                                + ". See: systemctl status " + unit,
+                        startError);
             }
         }
 
         @Override
         public List<String> readNewLines() throws UnitException {
-            if (output.isEmpty()) {
-                output = Optional.of(readProperties().get("InvocationID"))
-                        .filter(invocationId -> !invocationId.isEmpty())
-                        .map(journalctl::follow);
+            if (output == null) {
+                String invocationId = readProperties().get("InvocationID");
+                if (invocationId.isEmpty()) {
+                    return List.of();
+                }
+                output = journalctl.follow(invocationId);
             }
             try {
-                return output.isEmpty()
-                        ? List.of()
-                        : output.get().newLines().stream().map(Hooks::sanitize).toList();
+                return output.newLines().stream().map(Hooks::sanitize).toList();
             } catch (SystemdException e) {
-                throw new UnitException("the output of the step " + name + " cannot be read: " + e.getMessage(), e);
+                throw new UnitException("cannot read the output of hook " + name + ": " + e.getMessage(), e);
             }
         }
 
@@ -265,7 +253,7 @@ public final class SystemdHooks implements Hooks {
             ServiceProperties properties = readProperties();
             HookState state = state(properties);
             if (state == HookState.IDLE && OperationRequest.isRebootHook(name)) {
-                return Optional.of(new HookResult(true, "stopped, as all services are when the host goes down"));
+                return Optional.of(new HookResult(true, "stopped by the system shutdown"));
             }
             return switch (state) {
                 case RUNNING -> Optional.empty();
@@ -273,9 +261,8 @@ public final class SystemdHooks implements Hooks {
                 case FAILED ->
                     Optional.of(failed(describeFailure(properties.get("Result"), properties.get("ExecMainStatus"))));
                 case IDLE ->
-                    Optional.of(failed("its result is not known: systemd is not running it and has kept no result, as"
-                            + " after a stop by somebody else, a reboot, or when RemainAfterExit=yes was removed from"
-                            + " its unit"));
+                    Optional.of(failed("result unknown: systemd has no record of it. The hook was stopped, the host"
+                            + " rebooted, or the unit lacks RemainAfterExit=yes"));
             };
         }
 
@@ -287,20 +274,20 @@ public final class SystemdHooks implements Hooks {
             return switch (result) {
                 case "exit-code" ->
                     "203".equals(status)
-                            ? "exit status 203: systemd could not execute it; a script needs a first line such as"
+                            ? "exit status 203: systemd cannot execute the file; a script needs a shebang line such as"
                                     + " #!/bin/sh"
                             : "exit status " + status;
-                case "signal", "core-dump" -> "ended by signal " + status;
-                case "timeout" -> "stopped by systemd, because it took longer than TimeoutStartSec of its unit";
-                default -> "failed with systemd's result '" + result + "'";
+                case "signal", "core-dump" -> "killed by signal " + status;
+                case "timeout" -> "timed out: exceeded the unit's TimeoutStartSec";
+                default -> "failed with result '" + result + "'";
             };
         }
 
         /**
          * {@inheritDoc}
          *
-         * <p>The state afterwards counts, and not the result of the command. A failed step stays failed in systemd, so
-         * that operators can see it.
+         * <p>Success is determined by the resulting state, not by the exit status of {@code systemctl}. A failed unit
+         * is not reset, so that operators can still inspect it.
          */
         @Override
         public void stop(Duration timeout) throws UnitException {
@@ -313,8 +300,8 @@ public final class SystemdHooks implements Hooks {
             ServiceProperties properties = readProperties();
             HookState state = state(properties);
             if ((state != HookState.IDLE && state != HookState.FAILED) || properties.hasProcesses(controlGroups)) {
-                throw new UnitException("the step " + name + " was not stopped, or left processes behind: "
-                        + stopOutcome + "; 'systemctl status " + unit + "' shows them");
+                throw new UnitException("hook " + name + " still has running processes (" + stopOutcome
+                        + "). See: systemctl status " + unit);
             }
         }
     }

@@ -197,7 +197,7 @@ class RoutesByCurlTest {
         assertTrue(postMalformed("{\"kind\":\"restart\"} {}").contains("after the end"));
         assertTrue(postMalformed("{\"kind\":\"restart\",\"x\":" + "[".repeat(60_000))
                 .contains("Unknown property x"));
-        assertTrue(postMalformed("{\"kind\":\"restart\",\"hook\":\"../sh\"}").contains("between.d"));
+        assertTrue(postMalformed("{\"kind\":\"restart\",\"hook\":\"../sh\"}").contains("hooks.d"));
         assertTrue(postMalformed("{\"kind\":\"restart\",\"settleSeconds\":-1}").contains("settleSeconds"));
         assertTrue(
                 postMalformed("{\"kind\":\"restart\",\"settleSeconds\":1e999}").contains("settleSeconds"));

@@ -110,7 +110,8 @@ class DirectBetweenStepsTest {
         assertEquals("x".repeat(1000), Hooks.sanitize("x".repeat(1000)));
         // No character is cut in half.
         assertEquals(
-                "x".repeat(999) + "\ud83d\ude00 (cut)", Hooks.sanitize("x".repeat(999) + "\ud83d\ude00\ud83d\ude00"));
+                "x".repeat(999) + "\ud83d\ude00 (truncated)",
+                Hooks.sanitize("x".repeat(999) + "\ud83d\ude00\ud83d\ude00"));
     }
 
     @Test

@@ -41,7 +41,7 @@ class HookDirectoryTest {
                 "", ".", "..", "../sh", "a/b", "-x", ".hidden", "_x", "Upgrade", "a b", "a\n", "a@b", "a\\x2db", "ä"
             })
     void blocker_invalidName_isRejected(String name) {
-        assertBlocked("is not the name of a step", name);
+        assertBlocked("invalid hook name", name);
     }
 
     @Test
@@ -49,7 +49,7 @@ class HookDirectoryTest {
         scripts.add("a".repeat(200), "");
 
         assertEquals(Optional.empty(), hookDirectory().blocker("a".repeat(200)));
-        assertBlocked("is not the name of a step", "a".repeat(201));
+        assertBlocked("invalid hook name", "a".repeat(201));
     }
 
     @Test
@@ -75,7 +75,7 @@ class HookDirectoryTest {
         }
         Optional<String> wrongOwner =
                 new HookDirectory(scripts.directory(), Set.of(currentUid() + 1)).blocker("upgrade");
-        assertTrue(wrongOwner.orElse("none").contains("belongs to user ID " + currentUid()), wrongOwner::toString);
+        assertTrue(wrongOwner.orElse("none").contains("is owned by UID " + currentUid()), wrongOwner::toString);
         scripts.chmod(upgrade, "rw-r--r--");
         assertBlocked("chmod 755", "upgrade");
     }
@@ -87,12 +87,12 @@ class HookDirectoryTest {
         assertBlocked("is not an executable file", "upgrade");
     }
 
-    /** The directories that lead to its target are not checked. */
+    /** The directories on the path to its target would not be checked. */
     @Test
     void blocker_symbolicLink_isRejected() throws Exception {
         Files.createSymbolicLink(scripts.directory().resolve("upgrade"), Path.of("/bin/sh"));
 
-        assertBlocked("is a symbolic link: put the file itself there", "upgrade");
+        assertBlocked("is a symbolic link. Replace it with a regular file", "upgrade");
     }
 
     private void assertBlocked(String expected, String name) {

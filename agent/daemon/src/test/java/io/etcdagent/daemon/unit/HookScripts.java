@@ -5,17 +5,17 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.attribute.PosixFilePermissions;
 
-/** A directory with steps, and files with which a test and a step wait for each other. */
+/** A directory of hook scripts, with marker files to synchronize a test and a hook. */
 record HookScripts(Path directory) {
 
     static HookScripts create(Path parent) throws IOException {
-        Path directory = Files.createDirectories(parent.resolve("between.d"));
-        // Independent of the umask of the tests.
+        Path directory = Files.createDirectories(parent.resolve("hooks.d"));
+        // Do not depend on the umask.
         Files.setPosixFilePermissions(directory, PosixFilePermissions.fromString("rwxr-xr-x"));
         return new HookScripts(directory);
     }
 
-    /** @param script a shell script without its first line */
+    /** Writes an executable shell script; the shebang line is added automatically. */
     Path add(String name, String script) throws IOException {
         Path file = directory.resolve(name);
         Files.writeString(file, "#!/bin/sh\n" + script + "\n");
@@ -26,12 +26,12 @@ record HookScripts(Path directory) {
         return Files.setPosixFilePermissions(file, PosixFilePermissions.fromString(permissions));
     }
 
-    /** A file that a step creates, or that it waits for. */
+    /** Returns the path of a file that a hook creates or waits for. */
     Path markerFile(String name) {
         return directory.resolveSibling(name);
     }
 
-    /** A line of a script: waits for {@link #markerFile}. */
+    /** Returns a shell command that blocks until the {@link #markerFile} exists. */
     String awaitMarkerCommand(String name) {
         return "while [ ! -e " + markerFile(name) + " ]; do sleep 0.02; done";
     }

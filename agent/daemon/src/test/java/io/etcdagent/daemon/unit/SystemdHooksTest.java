@@ -24,7 +24,7 @@ import org.junit.jupiter.params.provider.CsvSource;
 /** Uses the properties that systemd 252 printed for a oneshot service with RemainAfterExit=yes. */
 class SystemdHooksTest {
 
-    private static final String UNIT = "etcd-agent-between@up.grade-1.service";
+    private static final String UNIT = "etcd-agent-hook@up.grade-1.service";
     private static final String HOOK = "up.grade-1";
 
     private static final Map<String, String> IDLE = state("inactive", "dead", "success", "0");
@@ -70,7 +70,7 @@ class SystemdHooksTest {
                 "Job",
                 activeState.equals("activating") ? "16" : "",
                 "ControlGroup",
-                idle ? "" : "/system.slice/between",
+                idle ? "" : "/system.slice/hook",
                 "InvocationID",
                 idle ? "" : "915e1a15e265471492bef887bc65f0f8");
     }
@@ -85,7 +85,7 @@ class SystemdHooksTest {
                 "show --property=ActiveState,SubState,Result,ExecMainStatus,InvocationID,Job,ControlGroup -- " + UNIT,
                 systemd.calls().get(1));
         RunningHook recovered = hooks().findRunning(HOOK).orElseThrow();
-        assertEquals(Optional.empty(), recovered.result(), "to the next agent process too");
+        assertEquals(Optional.empty(), recovered.result(), "a restarted agent also sees the hook as running");
 
         systemd.setProperties(SUCCEEDED);
         systemd.setPropertiesAfter("stop", IDLE);
@@ -100,11 +100,11 @@ class SystemdHooksTest {
     @ParameterizedTest
     @CsvSource({
         "exit-code, 3, exit status 3 (",
-        "exit-code, 203, 'exit status 203: systemd could not execute it'",
-        "signal, 15, ended by signal 15 (",
-        "core-dump, 6, ended by signal 6 (",
-        "timeout, 15, 'stopped by systemd, because it took longer than TimeoutStartSec'",
-        "resources, 0, failed with systemd's result 'resources' ("
+        "exit-code, 203, 'exit status 203: systemd cannot execute the file'",
+        "signal, 15, killed by signal 15 (",
+        "core-dump, 6, killed by signal 6 (",
+        "timeout, 15, 'timed out: exceeded the unit'",
+        "resources, 0, failed with result 'resources' ("
     })
     void result_failedHook_reportsCauseAndJournalCommand(String result, String status, String expectedPrefix)
             throws Exception {
@@ -144,7 +144,7 @@ class SystemdHooksTest {
         assertEquals(List.of(), hook.readNewLines());
     }
 
-    /** Without a job, systemd may leave out the property. */
+    /** systemd may omit the Job property if there is no job. */
     @ParameterizedTest
     @CsvSource({"''", "0", "absent"})
     void result_inactiveUnitWithoutJob_isFailure(String job) throws Exception {
@@ -157,7 +157,7 @@ class SystemdHooksTest {
         systemd.setProperties(idle);
 
         assertFalse(hook.result().orElseThrow().succeeded());
-        assertTrue(hook.result().orElseThrow().message().startsWith("its result is not known"));
+        assertTrue(hook.result().orElseThrow().message().startsWith("result unknown"));
     }
 
     @Test
@@ -173,7 +173,7 @@ class SystemdHooksTest {
 
     @Test
     void stop_leftoverProcess_fails() throws Exception {
-        Path process = systemd.addProcess("system.slice/between");
+        Path process = systemd.addProcess("system.slice/hook");
         RunningHook hook = hooks().start(HOOK);
         systemd.setPropertiesAfter("stop", state("failed", "failed", "timeout", "9"));
         assertThrows(UnitException.class, () -> hook.stop(FakeSystemd.TIMEOUT));
@@ -217,7 +217,7 @@ class SystemdHooksTest {
         UnitException e = assertThrows(UnitException.class, () -> hooks().start(HOOK));
 
         assertTrue(e.getMessage().contains("polkit"), e.getMessage());
-        assertFalse(e.getMessage().contains("may still run"), e.getMessage());
+        assertFalse(e.getMessage().contains("may still be running"), e.getMessage());
         assertEquals(List.of("start --no-block -- " + UNIT, "stop -- " + UNIT), systemd.mutatingCalls());
         assertEquals(Optional.empty(), hooks().findRunning(HOOK).map(RunningHook::name));
     }
@@ -229,7 +229,7 @@ class SystemdHooksTest {
 
         UnitException e = assertThrows(UnitException.class, () -> hooks().start(HOOK));
 
-        assertTrue(e.getMessage().contains("may still run"), e.getMessage());
+        assertTrue(e.getMessage().contains("may still be running"), e.getMessage());
     }
 
     @Test
@@ -248,16 +248,16 @@ class SystemdHooksTest {
         systemd.setProperties(Map.of("LoadState", "masked"));
         assertBlocked("(masked)");
         systemd.setProperties(Map.of("LoadState", "not-found"));
-        assertBlocked("systemd has no unit etcd-agent-between@.service");
+        assertBlocked("template unit etcd-agent-hook@.service not found");
         assertThrows(UnitException.class, () -> hooks().start(HOOK));
         assertEquals(List.of(), systemd.mutatingCalls());
         systemd.failCommand("show", "Failed to connect to bus: No such file");
-        assertBlocked("is not known");
+        assertBlocked("cannot determine whether");
 
         int callCount = systemd.calls().size();
         Files.delete(scripts.directory().resolve(HOOK));
         assertBlocked("does not exist");
-        assertEquals(callCount, systemd.calls().size(), "the file is looked at first");
+        assertEquals(callCount, systemd.calls().size(), "the file is checked before systemd is queried");
     }
 
     @Test
@@ -304,16 +304,14 @@ class SystemdHooksTest {
         assertEquals(Optional.empty(), hooks().skipReason("reboot-if-required"));
     }
 
-    /** A stand-in, because the real program examines the kernel of the machine that runs this test. */
+    /** Installs a stub, because the real needrestart would inspect the kernel of the test machine. */
     private void needrestart(String script) throws Exception {
         Path program = Files.createDirectories(directory.resolve("usr/sbin")).resolve("needrestart");
         Files.writeString(program, "#!/bin/sh\n" + script + "\n");
         assertTrue(program.toFile().setExecutable(true));
     }
 
-    /**
-     * The shutdown that the step has ordered also stops the step. If that counted as a failure, etcd would be started.
-     */
+    /** The shutdown that the hook triggers also stops the hook. Treating that as a failure would start etcd. */
     @Test
     void result_rebootHookStoppedByShutdown_isSuccess() throws Exception {
         scripts.add("reboot", "");
@@ -332,7 +330,7 @@ class SystemdHooksTest {
     private SystemdHooks hooks() throws Exception {
         int uid = (Integer) Files.getAttribute(directory, "unix:uid");
         return new SystemdHooks(
-                "between",
+                HookType.RESTART,
                 new HookDirectory(scripts.directory(), Set.of(uid)),
                 new UnitName("etcd.service"),
                 new PendingReboot(directory),
