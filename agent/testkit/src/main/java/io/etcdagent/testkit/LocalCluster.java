@@ -87,7 +87,7 @@ public final class LocalCluster implements AutoCloseable {
     }
 
     /** One member, counted from 0. */
-    public EtcdProcess createMember(int index) {
+    public EtcdProcess member(int index) {
         return members.get(index);
     }
 

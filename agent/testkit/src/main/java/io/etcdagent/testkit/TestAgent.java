@@ -348,7 +348,7 @@ public final class TestAgent {
     }
 
     /** Ends the agent if it is running. */
-    void awaitResult() {
+    void shutDown() {
         if (embeddedAgent != null) {
             terminate();
         } else if (process != null) {

@@ -259,7 +259,7 @@ public final class TestAgents implements AutoCloseable {
 
     @Override
     public void close() {
-        agents.forEach(TestAgent::awaitResult);
+        agents.forEach(TestAgent::shutDown);
         agents.forEach(TestAgent::destroyEtcd);
         agents.forEach(this::saveLogs);
         links.ifPresent(Links::close);

@@ -31,7 +31,7 @@ final class OutageObserverIT {
 
     @Test
     void outages_classifiesStopExpectedKillAndCrash() {
-        EtcdProcess member = cluster.createMember(0);
+        EtcdProcess member = cluster.member(0);
         try (OutageObserver observer = OutageObserver.ofMembers(cluster.members())) {
             assertEquals(List.of(), observer.outages());
             member.stop();
@@ -55,8 +55,8 @@ final class OutageObserverIT {
 
     @Test
     void outages_twoMembersDown_detectsOverlap() {
-        EtcdProcess first = cluster.createMember(0);
-        EtcdProcess second = cluster.createMember(1);
+        EtcdProcess first = cluster.member(0);
+        EtcdProcess second = cluster.member(1);
         try (OutageObserver observer = OutageObserver.ofMembers(cluster.members())) {
             observer.expectKill(first.name());
             first.kill();

@@ -34,16 +34,13 @@ final class WorkloadIT {
     void maxStall_includesQuorumLoss() {
         try (Workload workload = Workload.start(cluster.endpoints(), 2)) {
             workload.awaitMore(5, TIMEOUT);
-            cluster.createMember(0).kill();
-            cluster.createMember(1).kill();
+            cluster.member(0).kill();
+            cluster.member(1).kill();
             long quorumLostNanos = System.nanoTime();
-            Await.until(
-                    "the quorum is lost",
-                    TIMEOUT,
-                    () -> !cluster.createMember(2).isHealthy());
+            Await.until("the quorum is lost", TIMEOUT, () -> !cluster.member(2).isHealthy());
             Duration outage = Duration.ofNanos(System.nanoTime() - quorumLostNanos);
-            cluster.createMember(0).start();
-            cluster.createMember(1).start();
+            cluster.member(0).start();
+            cluster.member(1).start();
             workload.awaitMore(5, TIMEOUT);
             // An answer may have been on its way when the second member was killed.
             assertTrue(workload.maxStall().compareTo(outage.dividedBy(2)) > 0, workload.maxStall()::toString);
@@ -52,10 +49,10 @@ final class WorkloadIT {
 
     @Test
     void stopAndFindLostWrites_reportsDeletedAndChangedKeysPerMember() {
-        Etcdctl etcdctl = new Etcdctl(cluster.createMember(0).clientUrl());
+        Etcdctl etcdctl = new Etcdctl(cluster.member(0).clientUrl());
         List<String> existingKeys = etcdctl.keys("/written/");
         try (Workload workload = Workload.start(cluster.endpoints(), 1);
-                KeyWriter writer = new KeyWriter(cluster.createMember(0).clientUrl())) {
+                KeyWriter writer = new KeyWriter(cluster.member(0).clientUrl())) {
             workload.awaitMore(5, TIMEOUT);
             assertEquals(List.of(), workload.stopAndFindLostWrites());
             List<String> newKeys = etcdctl.keys("/written/").stream()

@@ -50,9 +50,9 @@ class DiskSpaceReportsIT {
     void aDiskThatFillsUnderTheAlarmWithdrawsItsReport(@TempDir Path state) throws Exception {
         try (LocalCluster cluster = LocalCluster.plain(1);
                 TestConnections connections = TestConnections.plain();
-                TestObserver observer = TestObserver.member(cluster.createMember(0), state);
-                RawStubs stubs = new RawStubs(cluster.createMember(0).clientUrl())) {
-            EtcdConnection member = connections.to(cluster.createMember(0));
+                TestObserver observer = TestObserver.member(cluster.member(0), state);
+                RawStubs stubs = new RawStubs(cluster.member(0).clientUrl())) {
+            EtcdConnection member = connections.to(cluster.member(0));
             ClusterView view = Await.until(
                     "it responds",
                     TIMEOUT,

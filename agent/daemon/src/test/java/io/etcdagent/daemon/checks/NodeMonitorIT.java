@@ -46,7 +46,7 @@ class NodeMonitorIT {
     void etcdsMetricsAreReadWhereverTheyAreAndRemembered() throws Exception {
         try (LocalCluster cluster = LocalCluster.plain(1, List.of("--unsafe-no-fsync=false"));
                 TestConnections connections = TestConnections.plain()) {
-            URI endpoint = cluster.createMember(0).clientUrl();
+            URI endpoint = cluster.member(0).clientUrl();
             EtcdConnection etcd = connections.to(endpoint);
             NodeMonitor monitor =
                     monitor(new Sources(List.of(NOBODY, endpoint), OptionalLong.of(1), List.of(), List.of()), () -> 0);

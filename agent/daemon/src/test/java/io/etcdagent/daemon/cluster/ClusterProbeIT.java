@@ -38,12 +38,11 @@ class ClusterProbeIT {
 
     @Test
     void observe_healthyCluster_reportsAllMembersOnFirstProbe(LocalCluster cluster) throws Exception {
-        ClusterView view =
-                awaitHealthyFirstProbe(() -> TestObserver.member(cluster.createMember(0), newStateDirectory()));
+        ClusterView view = awaitHealthyFirstProbe(() -> TestObserver.member(cluster.member(0), newStateDirectory()));
 
         assertHealthy(cluster, view);
         assertEquals(Duration.ZERO, view.listAge());
-        try (TestObserver observer = TestObserver.member(cluster.createMember(0), newStateDirectory())) {
+        try (TestObserver observer = TestObserver.member(cluster.member(0), newStateDirectory())) {
             observer.awaitConfirmedView(TIMEOUT);
             assertEquals(Duration.ZERO, observer.awaitConfirmedView(TIMEOUT).listAge(), "at the next look, too");
         }
@@ -105,10 +104,10 @@ class ClusterProbeIT {
 
     @Test
     void observe_noQuorum_listsAllMembersAsStaleInTime(LocalCluster cluster) throws Exception {
-        try (TestObserver observer = TestObserver.member(cluster.createMember(0), stateDirectory)) {
+        try (TestObserver observer = TestObserver.member(cluster.member(0), stateDirectory)) {
             observer.awaitConfirmedView(TIMEOUT);
-            cluster.createMember(1).kill();
-            cluster.createMember(2).kill();
+            cluster.member(1).kill();
+            cluster.member(2).kill();
 
             // A leader that has lost its followers may consider them connected for another moment.
             ClusterView view = Await.until(
@@ -121,9 +120,9 @@ class ClusterProbeIT {
             assertEquals(ALL_MEMBERS, names(view));
             assertTrue(view.isListStale());
             assertFalse(report.node().stale());
-            assertEquals(MemberVerdict.UNHEALTHY, verdict(report, cluster.createMember(0)));
-            assertEquals(MemberVerdict.UNREACHABLE, verdict(report, cluster.createMember(1)));
-            assertEquals(MemberVerdict.UNREACHABLE, verdict(report, cluster.createMember(2)));
+            assertEquals(MemberVerdict.UNHEALTHY, verdict(report, cluster.member(0)));
+            assertEquals(MemberVerdict.UNREACHABLE, verdict(report, cluster.member(1)));
+            assertEquals(MemberVerdict.UNREACHABLE, verdict(report, cluster.member(2)));
             assertTrue(view.alarmsFailure().isPresent());
         }
     }
@@ -187,7 +186,7 @@ class ClusterProbeIT {
         assertEquals(Verdict.HEALTHY, report.cluster().verdict());
         assertEquals(ALL_MEMBERS, names(view));
         assertFalse(view.isListStale());
-        assertEquals(Optional.of(new MemberId(cluster.createMember(0).id())), view.localId());
+        assertEquals(Optional.of(new MemberId(cluster.member(0).id())), view.localId());
         assertEquals(Optional.empty(), view.alarmsFailure());
         assertEquals(1, report.members().stream().filter(MemberHealth::leader).count());
     }

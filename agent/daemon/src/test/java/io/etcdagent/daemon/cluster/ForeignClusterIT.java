@@ -33,10 +33,10 @@ class ForeignClusterIT {
 
     @Test
     void observe_etcdStartedWithOtherData_reportsMismatchUntilFixed(LocalCluster cluster) throws Exception {
-        try (TestObserver observer = TestObserver.member(cluster.createMember(0), stateDirectory)) {
+        try (TestObserver observer = TestObserver.member(cluster.member(0), stateDirectory)) {
             ClusterView before = observer.awaitConfirmedView(TIMEOUT);
             String cachedMembers = readCacheFile();
-            EtcdProcess local = cluster.createMember(0);
+            EtcdProcess local = cluster.member(0);
             local.stop();
             try (Stranger impostor = Stranger.inPlaceOf(local, otherDirectory)) {
                 ClusterView view = Await.until(

@@ -63,7 +63,7 @@ class HealthMonitorIT {
 
     @Test
     void refresh_etcdStoppedExternally_reportsExternalChange() throws Exception {
-        EtcdProcess member = cluster.createMember(0);
+        EtcdProcess member = cluster.member(0);
         try (TestObserver observer = TestObserver.member(member, stateDirectory);
                 HealthMonitor monitor = monitor(observer, unit(), LONG_INTERVAL)) {
             monitor.start();
@@ -119,7 +119,7 @@ class HealthMonitorIT {
                     0);
         });
         ExecutorService executor = Executors.newSingleThreadExecutor();
-        try (TestObserver observer = TestObserver.member(cluster.createMember(0), stateDirectory);
+        try (TestObserver observer = TestObserver.member(cluster.member(0), stateDirectory);
                 HealthMonitor monitor = monitor(observer, slowUnit, LONG_INTERVAL)) {
             monitor.start();
             assertTrue(started.tryAcquire(TIMEOUT.toSeconds(), TimeUnit.SECONDS));
@@ -142,7 +142,7 @@ class HealthMonitorIT {
 
     @Test
     void refresh_notStartedOrClosed_throwsWithReason() throws Exception {
-        try (TestObserver observer = TestObserver.member(cluster.createMember(0), stateDirectory)) {
+        try (TestObserver observer = TestObserver.member(cluster.member(0), stateDirectory)) {
             HealthMonitor monitor = monitor(observer, unit(), LONG_INTERVAL);
             assertEquals(
                     Verdict.UNAVAILABLE,
@@ -166,7 +166,7 @@ class HealthMonitorIT {
 
     @Test
     void start_checksPeriodically() throws Exception {
-        try (TestObserver observer = TestObserver.member(cluster.createMember(0), stateDirectory);
+        try (TestObserver observer = TestObserver.member(cluster.member(0), stateDirectory);
                 HealthMonitor monitor = monitor(observer, unit(), Duration.ofMillis(10))) {
             monitor.start();
             HealthObservation first = monitor.refresh(TIMEOUT);
@@ -181,7 +181,7 @@ class HealthMonitorIT {
         EtcdUnit unreadableUnit = new TestUnit(() -> {
             throw new UnitException("systemctl did not answer within 5 s");
         });
-        try (TestObserver observer = TestObserver.member(cluster.createMember(0), stateDirectory);
+        try (TestObserver observer = TestObserver.member(cluster.member(0), stateDirectory);
                 HealthMonitor monitor = monitor(observer, unreadableUnit, LONG_INTERVAL)) {
             monitor.start();
             Await.until(
@@ -208,9 +208,9 @@ class HealthMonitorIT {
             if (broken.get()) {
                 throw new IllegalStateException("a defect");
             }
-            return unitState(cluster.createMember(0));
+            return unitState(cluster.member(0));
         });
-        try (TestObserver observer = TestObserver.member(cluster.createMember(0), stateDirectory);
+        try (TestObserver observer = TestObserver.member(cluster.member(0), stateDirectory);
                 HealthMonitor monitor = monitor(observer, failingUnit, LONG_INTERVAL)) {
             monitor.start();
             HealthCheckException e = assertThrows(HealthCheckException.class, () -> monitor.refresh(TIMEOUT));
@@ -224,7 +224,7 @@ class HealthMonitorIT {
 
     @Test
     void close_duringCheck_stopsThread() throws Exception {
-        EtcdProcess member = cluster.createMember(0);
+        EtcdProcess member = cluster.member(0);
         member.pause();
         try (TestObserver observer = TestObserver.member(member, stateDirectory)) {
             // Agents of other tests run in this process too.
@@ -248,7 +248,7 @@ class HealthMonitorIT {
     @Test
     void refreshForDisplay_processAlive_doesNotQueryUnit() throws Exception {
         AtomicInteger queryCount = new AtomicInteger();
-        try (TestObserver observer = TestObserver.member(cluster.createMember(0), stateDirectory);
+        try (TestObserver observer = TestObserver.member(cluster.member(0), stateDirectory);
                 HealthMonitor monitor = monitor(observer, unit(queryCount), LONG_INTERVAL)) {
             monitor.start();
             monitor.refresh(TIMEOUT);
@@ -299,7 +299,7 @@ class HealthMonitorIT {
     private static EtcdUnit unit(AtomicInteger queryCount) {
         return new TestUnit(() -> {
             queryCount.incrementAndGet();
-            return unitState(cluster.createMember(0));
+            return unitState(cluster.member(0));
         });
     }
 

@@ -52,7 +52,7 @@ class LivenessIT {
             List<Liveness> expected =
                     List.of(Liveness.DEAD, Liveness.ALIVE, Liveness.ALIVE, Liveness.UNKNOWN, Liveness.UNKNOWN);
 
-            try (TestObserver observer = TestObserver.member(cluster.createMember(0), directory)) {
+            try (TestObserver observer = TestObserver.member(cluster.member(0), directory)) {
                 Await.until(
                         "each member is classified",
                         TIMEOUT,
@@ -66,14 +66,14 @@ class LivenessIT {
     void liveness_failedHandshake_isAlive() throws Exception {
         try (LocalCluster cluster = LocalCluster.tls(1)) {
             try (TestObserver observer =
-                    TestObserver.member(cluster.createMember(0), TestConnections.tls(cluster), directory)) {
+                    TestObserver.member(cluster.member(0), TestConnections.tls(cluster), directory)) {
                 observer.awaitConfirmedView(TIMEOUT);
             }
             TestCertificates otherCa = TestCertificates.create(directory.resolve("other-ca"));
             IssuedCertificate client = otherCa.issue("client", List.of("DNS:client"));
 
-            assertAlive(cluster.createMember(0), otherCa.ca(), client, TlsFailure.SERVER_UNTRUSTED);
-            assertAlive(cluster.createMember(0), cluster.certificates().ca(), client, TlsFailure.CLIENT_REJECTED);
+            assertAlive(cluster.member(0), otherCa.ca(), client, TlsFailure.SERVER_UNTRUSTED);
+            assertAlive(cluster.member(0), cluster.certificates().ca(), client, TlsFailure.CLIENT_REJECTED);
         }
     }
 

@@ -37,12 +37,12 @@ class MemberAnswersIT {
 
     MemberAnswersIT(LocalCluster shared) {
         cluster = shared;
-        targetId = new MemberId(cluster.createMember(1).id());
+        targetId = new MemberId(cluster.member(1).id());
     }
 
     @BeforeEach
     void connect() {
-        observer = TestObserver.member(cluster.createMember(0), stateDirectory);
+        observer = TestObserver.member(cluster.member(0), stateDirectory);
     }
 
     @AfterEach
@@ -57,9 +57,8 @@ class MemberAnswersIT {
                 candidate -> candidate
                         .statusFailure()
                         .orElse("")
-                        .startsWith(
-                                "member " + new MemberId(cluster.createMember(0).id()).hex() + " responds at "),
-                cluster.createMember(0).clientUrl());
+                        .startsWith("member " + new MemberId(cluster.member(0).id()).hex() + " responds at "),
+                cluster.member(0).clientUrl());
 
         assertEquals(Optional.empty(), response.status());
     }
@@ -69,13 +68,13 @@ class MemberAnswersIT {
     void query_severalUrls_triesEachUntilMemberResponds() {
         URI socketUrl = URI.create("unix:///run/etcd.sock");
         URI refusedUrl = URI.create("http://127.0.0.1:1");
-        URI correctUrl = cluster.createMember(1).clientUrl();
+        URI correctUrl = cluster.member(1).clientUrl();
         ProbeResponse response = awaitResponse(
                 Optional.empty(),
                 MemberAnswersIT::isConfirmed,
                 socketUrl,
                 refusedUrl,
-                cluster.createMember(0).clientUrl(),
+                cluster.member(0).clientUrl(),
                 correctUrl);
         assertEquals(Optional.of(correctUrl), response.endpoint());
         assertEquals(targetId, response.status().orElseThrow().memberId());
@@ -89,7 +88,7 @@ class MemberAnswersIT {
 
     @Test
     void query_differentClusterResponds_ignoresResponse() {
-        URI correctUrl = cluster.createMember(1).clientUrl();
+        URI correctUrl = cluster.member(1).clientUrl();
         ClusterId clusterId = awaitResponse(Optional.empty(), MemberAnswersIT::isConfirmed, correctUrl)
                 .status()
                 .orElseThrow()

@@ -48,8 +48,8 @@ class NewConnectionProbeIT {
     void apply_replacedCertificates_detectsHandshakeFailures() throws Exception {
         try (LocalCluster cluster = LocalCluster.tls(2);
                 TestObserver observer =
-                        TestObserver.member(cluster.createMember(0), TestConnections.tls(cluster), directory)) {
-            EtcdProcess peer = cluster.createMember(1);
+                        TestObserver.member(cluster.member(0), TestConnections.tls(cluster), directory)) {
+            EtcdProcess peer = cluster.member(1);
             TestCertificates oldCa = cluster.certificates();
             observer.awaitConfirmedView(TIMEOUT);
             await(
@@ -67,7 +67,7 @@ class NewConnectionProbeIT {
             install(newCa.issue("second", names(peer)), peer);
             await(observer, oldCa, view -> hasFailures(view, TlsFailure.SERVER_UNTRUSTED, 1));
 
-            install(newCa.issue("first", names(cluster.createMember(0))), cluster.createMember(0));
+            install(newCa.issue("first", names(cluster.member(0))), cluster.member(0));
             ClusterView replaced = await(observer, newCa, view -> hasFailures(view, TlsFailure.STALE_CA, 2));
             assertEquals(
                     Verdict.UNAVAILABLE, TestObserver.report(replaced).cluster().verdict());

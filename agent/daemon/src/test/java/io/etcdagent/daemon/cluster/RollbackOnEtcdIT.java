@@ -45,7 +45,7 @@ class RollbackOnEtcdIT {
 
     private void createNodes(LocalCluster cluster) throws Exception {
         for (int i = 0; i < 3; i++) {
-            nodes.add(createNode(cluster.createMember(i), cluster, "agent" + i));
+            nodes.add(createNode(cluster.member(i), cluster, "agent" + i));
         }
     }
 
@@ -113,7 +113,7 @@ class RollbackOnEtcdIT {
             victim.member().kill();
             disk.save();
             victim.start();
-            write(cluster.createMember(1));
+            write(cluster.member(1));
             awaitMarkCurrent(victim);
             // At its next check, each agent writes what it has seen.
             for (RollbackDetectorFixture node : nodes) {
@@ -160,7 +160,7 @@ class RollbackOnEtcdIT {
             victim.member().kill();
             disk.save();
             victim.start();
-            write(cluster.createMember(1));
+            write(cluster.member(1));
             long committed = connections.to(victim.member()).status(TIMEOUT).raftIndex();
             Await.until("that was seen", TIMEOUT, () -> {
                 assertEquals(DataLoss.NONE, observerNode.evaluate());
@@ -212,7 +212,7 @@ class RollbackOnEtcdIT {
                         cluster.endpoints(),
                         connections,
                         createDirectory("silent"))) {
-            write(cluster.createMember(1));
+            write(cluster.member(1));
             // A wrong mark would be written at the second check, or at the third if the log is silent.
             for (int round = 0; round < 4; round++) {
                 misconfigured.evaluate();

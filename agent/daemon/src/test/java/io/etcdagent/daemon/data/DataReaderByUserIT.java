@@ -36,7 +36,7 @@ class DataReaderByUserIT {
     @BeforeAll
     static void start() {
         cluster = LocalCluster.plain(1, List.of("--bcrypt-cost=4"));
-        Etcdctl etcdctl = new Etcdctl(cluster.createMember(0).clientUrl());
+        Etcdctl etcdctl = new Etcdctl(cluster.member(0).clientUrl());
         etcdctl.run("put", "/app/a", "x");
         etcdctl.run("put", "/other/a", "x");
         etcdctl.run("role", "add", "reader");
@@ -64,8 +64,8 @@ class DataReaderByUserIT {
         Files.setPosixFilePermissions(file, PosixFilePermissions.fromString("rw-r-----"));
         try (TestConnections connections = TestConnections.plain(new EtcdLogin(user, file))) {
             EtcdFailover members = new EtcdFailover(
-                    () -> List.of(connections.to(cluster.createMember(0))), Duration.ofSeconds(5), System::nanoTime);
-            action.run(new DataReader(members, name -> connections.to(cluster.createMember(0))));
+                    () -> List.of(connections.to(cluster.member(0))), Duration.ofSeconds(5), System::nanoTime);
+            action.run(new DataReader(members, name -> connections.to(cluster.member(0))));
         }
     }
 

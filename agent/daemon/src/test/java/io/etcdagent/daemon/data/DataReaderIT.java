@@ -70,7 +70,7 @@ class DataReaderIT {
     }
 
     private static EtcdProcess member() {
-        return cluster.createMember(0);
+        return cluster.member(0);
     }
 
     private static DataReader reader(PageSizes sizes) {

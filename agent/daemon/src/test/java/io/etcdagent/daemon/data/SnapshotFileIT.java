@@ -56,7 +56,7 @@ class SnapshotFileIT {
     static void start() throws EtcdException {
         cluster = LocalCluster.plain(1);
         connections = TestConnections.plain();
-        member = cluster.createMember(0);
+        member = cluster.member(0);
         String value = "x".repeat(250_000);
         for (int i = 0; i < VALUES; i++) {
             lastRevision = connection()

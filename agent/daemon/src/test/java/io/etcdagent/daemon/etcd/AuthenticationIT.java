@@ -53,7 +53,7 @@ class AuthenticationIT {
     }
 
     private static EtcdProcess member() {
-        return cluster.createMember(0);
+        return cluster.member(0);
     }
 
     private static void restart() {
@@ -222,7 +222,7 @@ class AuthenticationIT {
     @Test
     void withTlsTheAgentIsWhoItsCertificateNamesAndARenewedOneCountsAtOnce() throws Exception {
         try (LocalCluster tls = LocalCluster.tls(1)) {
-            EtcdProcess member = tls.createMember(0);
+            EtcdProcess member = tls.member(0);
             IssuedCertificate root = tls.certificates().issue("root", List.of("DNS:root"));
             IssuedCertificate node = tls.certificates().issue("node1", List.of("DNS:node1"));
             List<String> asRoot = List.of(

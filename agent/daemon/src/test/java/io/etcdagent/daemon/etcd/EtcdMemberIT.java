@@ -41,7 +41,7 @@ class EtcdMemberIT {
     }
 
     private EtcdConnection any() {
-        return connections.to(cluster.createMember(0));
+        return connections.to(cluster.member(0));
     }
 
     private static Kind kindOf(Call call) {
@@ -132,7 +132,7 @@ class EtcdMemberIT {
 
     @Test
     void anAlarmKeepsWritesOutAndIsDisarmedWithoutAnyOther() throws EtcdException {
-        MemberId member = new MemberId(cluster.createMember(0).id());
+        MemberId member = new MemberId(cluster.member(0).id());
         Alarm noSpace = new Alarm(member, "NOSPACE");
         Alarm corrupt = new Alarm(member, "CORRUPT");
         Transaction write = Transaction.begin().put("/alarmed", "1");
@@ -155,12 +155,12 @@ class EtcdMemberIT {
     void membersHaveTheSameHashAtTheSameRevisionOnly() throws EtcdException {
         long first = write("a");
         long second = write("b");
-        KvHash hash = hashAt(cluster.createMember(0), first);
+        KvHash hash = hashAt(cluster.member(0), first);
         for (EtcdProcess member : cluster.members()) {
             assertEquals(second, connections.to(member).revision(DEADLINE));
             assertEquals(hash, hashAt(member, first));
         }
-        assertFalse(hash.comparableWith(hashAt(cluster.createMember(0), second)));
+        assertFalse(hash.comparableWith(hashAt(cluster.member(0), second)));
     }
 
     private long write(String value) throws EtcdException {

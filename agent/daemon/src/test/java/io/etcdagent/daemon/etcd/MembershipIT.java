@@ -38,7 +38,7 @@ class MembershipIT {
         // By default etcd removes no voter before the members have been connected for five seconds.
         try (LocalCluster cluster = LocalCluster.plain(1, List.of("--strict-reconfig-check=false"));
                 TestConnections connections = TestConnections.plain()) {
-            EtcdConnection first = connections.to(cluster.createMember(0));
+            EtcdConnection first = connections.to(cluster.member(0));
             EtcdProcess joining = cluster.addMember();
             Member added = first.addMember(List.of(joining.peerUrl()), true, DEADLINE);
             MemberId learner = added.id();

@@ -44,7 +44,7 @@ class TlsIT {
     @BeforeAll
     static void start() {
         cluster = LocalCluster.tls(1);
-        member = cluster.createMember(0);
+        member = cluster.member(0);
         client = cluster.certificates().issue("client", List.of("DNS:client"));
     }
 
@@ -172,7 +172,7 @@ class TlsIT {
 
     @Test
     void tlsToAPlainMemberSaysSo(LocalCluster plain) throws Exception {
-        URI https = URI.create("https://" + plain.createMember(0).clientUrl().getAuthority());
+        URI https = URI.create("https://" + plain.member(0).clientUrl().getAuthority());
         assertSays("it stopped, or it does not speak https", failure(TestConnections.tls(files(ca(), client)), https));
     }
 

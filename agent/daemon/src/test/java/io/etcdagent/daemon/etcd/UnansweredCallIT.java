@@ -57,9 +57,9 @@ class UnansweredCallIT {
     void everyCallToAFrozenMemberEndsAtItsDeadline() throws EtcdException {
         // When the member continues, it may still carry out these calls, so no other test may use it.
         try (LocalCluster single = LocalCluster.plain(1)) {
-            EtcdConnection connection = connections.to(single.createMember(0));
+            EtcdConnection connection = connections.to(single.member(0));
             LeaseId lease = connection.grantLease(Duration.ofSeconds(60), DEADLINE);
-            single.createMember(0).pause();
+            single.member(0).pause();
             everyCallEndsAtItsDeadline(connection, lease);
         }
     }
@@ -97,11 +97,11 @@ class UnansweredCallIT {
 
     @Test
     void withoutAQuorumAMemberTellsItsStatusAndMembersAndNoReadOutlivesItsDeadline() throws Exception {
-        EtcdProcess last = cluster.createMember(0);
+        EtcdProcess last = cluster.member(0);
         EtcdConnection connection = connections.to(last);
         MemberList before = connection.members(DEADLINE);
-        cluster.createMember(1).kill();
-        cluster.createMember(2).kill();
+        cluster.member(1).kill();
+        cluster.member(2).kill();
         MemberStatus status = Await.until(
                 "the leader is lost",
                 DEADLINE,
@@ -133,7 +133,7 @@ class UnansweredCallIT {
 
     @Test
     void aMemberThatIsDownIsUnreachableAtOnceAndReachedAtOnceWhenItIsBack() throws EtcdException {
-        EtcdProcess member = cluster.createMember(0);
+        EtcdProcess member = cluster.member(0);
         EtcdConnection connection = connections.to(member);
         connection.status(DEADLINE);
         member.kill();
@@ -159,7 +159,7 @@ class UnansweredCallIT {
 
     @Test
     void aThawedMemberAnswersAgainOnTheSameConnection() throws EtcdException {
-        EtcdProcess member = cluster.createMember(0);
+        EtcdProcess member = cluster.member(0);
         EtcdConnection connection = connections.to(member);
         connection.status(DEADLINE);
         member.pause();
@@ -170,8 +170,8 @@ class UnansweredCallIT {
 
     @Test
     void aCallToAFrozenMemberThatWasNeverSpokenToEndsAtItsDeadlineOrWhenItIsInterrupted() throws Exception {
-        cluster.createMember(0).pause();
-        EtcdConnection connection = connections.to(cluster.createMember(0));
+        cluster.member(0).pause();
+        EtcdConnection connection = connections.to(cluster.member(0));
         assertEquals(
                 Kind.TIMEOUT,
                 assertThrows(EtcdException.class, () -> connection.status(SHORT))

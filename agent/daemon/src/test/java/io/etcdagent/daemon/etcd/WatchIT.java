@@ -57,19 +57,19 @@ class WatchIT {
 
     @Test
     void aChangeUnderThePrefixIsReported() throws EtcdException {
-        connections.to(cluster.createMember(0)).watch(PREFIX, seen);
+        connections.to(cluster.member(0)).watch(PREFIX, seen);
         seen.awaitStart();
         write("/elsewhere");
         write(PREFIX + "a");
         seen.awaitChanges(1);
-        connections.to(cluster.createMember(1)).commit(Transaction.begin().delete(PREFIX + "a"), DEADLINE);
+        connections.to(cluster.member(1)).commit(Transaction.begin().delete(PREFIX + "a"), DEADLINE);
         seen.awaitChanges(2);
         assertEquals(List.of(), seen.ends());
     }
 
     @Test
     void aClosedWatchIsGoneFromTheServerAndSilent() throws EtcdException {
-        EtcdProcess member = cluster.createMember(0);
+        EtcdProcess member = cluster.member(0);
         awaitWatchers(member, 0);
         Watch watch = connections.to(member).watch(PREFIX, seen);
         seen.awaitStart();
@@ -90,7 +90,7 @@ class WatchIT {
 
     @Test
     void aMemberThatStopsEndsTheWatchAndTheNextOneAtOnce() {
-        EtcdProcess member = cluster.createMember(0);
+        EtcdProcess member = cluster.member(0);
         connections.to(member).watch(PREFIX, seen);
         seen.awaitStart();
         member.kill();
@@ -120,7 +120,7 @@ class WatchIT {
     @Tag("long")
     @Test
     void aFrozenMemberEndsTheWatchWithinHalfAMinute() {
-        EtcdProcess member = cluster.createMember(0);
+        EtcdProcess member = cluster.member(0);
         connections.to(member).watch(PREFIX, seen);
         seen.awaitStart();
         member.pause();
@@ -129,7 +129,7 @@ class WatchIT {
 
     @Test
     void closingTheConnectionsEndsTheWatch() {
-        connections.to(cluster.createMember(0)).watch(PREFIX, seen);
+        connections.to(cluster.member(0)).watch(PREFIX, seen);
         seen.awaitStart();
         connections.close();
         seen.awaitEnd(DEADLINE);

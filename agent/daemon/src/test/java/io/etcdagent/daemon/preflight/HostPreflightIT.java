@@ -86,7 +86,7 @@ final class HostPreflightIT {
     @BeforeAll
     static void startMember() throws Exception {
         cluster = LocalCluster.plain(1);
-        member = cluster.createMember(0);
+        member = cluster.member(0);
         try (TestConnections connections = TestConnections.plain()) {
             view = viewOf(
                     connections.to(member.clientUrl()).members(Duration.ofSeconds(30)), new MemberId(member.id()));

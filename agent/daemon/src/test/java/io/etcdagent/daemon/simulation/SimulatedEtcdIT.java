@@ -75,10 +75,10 @@ class SimulatedEtcdIT {
         assumeTrue(EtcdBinaries.minorVersion() >= 5, "it is etcd 3.5 that is simulated");
         try (LocalCluster cluster = LocalCluster.plain(1, List.of("--unsafe-no-fsync"));
                 TestConnections connections = TestConnections.plain();
-                RawStubs raw = new RawStubs(cluster.createMember(0).clientUrl())) {
+                RawStubs raw = new RawStubs(cluster.member(0).clientUrl())) {
             for (long seed = 0; seed < 2; seed++) {
                 Scheduler.run(seed, scheduler -> {
-                    EtcdConnection real = connections.to(cluster.createMember(0));
+                    EtcdConnection real = connections.to(cluster.member(0));
                     real.disarm(NO_SPACE, CALL);
                     for (KeyValue left : real.list("/", CALL)) {
                         real.commit(Transaction.begin().delete(left.key()), CALL);

@@ -59,7 +59,7 @@ public final class Etcd implements AutoCloseable {
     }
 
     public EtcdProcess member() {
-        return cluster.createMember(0);
+        return cluster.member(0);
     }
 
     public Etcdctl ctl() {
