@@ -31,7 +31,7 @@ import io.etcdagent.daemon.data.DataReader;
 import io.etcdagent.daemon.diagnosis.Diagnostics;
 import io.etcdagent.daemon.diagnosis.DiskReader;
 import io.etcdagent.daemon.diagnosis.NextStartDiagnosis;
-import io.etcdagent.daemon.discovery.ConfigWarnings.Problem;
+import io.etcdagent.daemon.discovery.ConfigWarnings.ConfigProblem;
 import io.etcdagent.daemon.discovery.LocalMember;
 import io.etcdagent.daemon.discovery.SourcedValue;
 import io.etcdagent.daemon.etcd.CurrentTls;
@@ -104,7 +104,7 @@ final class Agent implements AutoCloseable {
     private static final Duration CALL = Duration.ofSeconds(5);
 
     private final AgentConfig config;
-    private final Supplier<List<Problem>> problems;
+    private final Supplier<List<ConfigProblem>> problems;
     private final Platform platform;
     private final Time time;
     private final StateDirectory state;
@@ -143,7 +143,7 @@ final class Agent implements AutoCloseable {
      *
      * @param problems problems with the configuration, which are logged once everything runs
      */
-    Agent(AgentConfig config, Supplier<List<Problem>> problems, String version, Platform platform)
+    Agent(AgentConfig config, Supplier<List<ConfigProblem>> problems, String version, Platform platform)
             throws IOException, UnitException {
         this.config = config;
         this.problems = problems;
@@ -257,7 +257,7 @@ final class Agent implements AutoCloseable {
                 this::localNode,
                 new Dependencies.Repairs(
                         cluster,
-                        diagnostics::of,
+                        diagnostics::diagnose,
                         () -> LocalNode.of(configured(), cluster(), identity.host()),
                         new MemberData(dataDirectory(), directory, time),
                         new RestoredData(config.member(), config.backups().directory(), platform.etcdPrograms()),
@@ -309,7 +309,7 @@ final class Agent implements AutoCloseable {
                 otherClusters,
                 dependencies.gates(),
                 this::localNode,
-                () -> NextStartDiagnosis.add(diagnostics.get(), journal.excuse(preflight.get())),
+                () -> NextStartDiagnosis.merge(diagnostics.get(), journal.excuse(preflight.get())),
                 this::remarks);
         metrics = new AgentMetrics(
                 version,
@@ -411,7 +411,7 @@ final class Agent implements AutoCloseable {
                                 known.settings().name().value(),
                                 known.peerUrls(),
                                 cluster().localId())
-                        .withAnId(cluster().members()));
+                        .withFallbackId(cluster().members()));
     }
 
     private BootstrapPeers bootstrapPeers() {
@@ -420,7 +420,7 @@ final class Agent implements AutoCloseable {
                         known.settings().name().value(),
                         known.peerUrls(),
                         known.initialPeerUrls(),
-                        known.othersAt(config.endpoint())))
+                        known.guessPeerClientUrls(config.endpoint())))
                 .orElse(BootstrapPeers.NONE);
     }
 
@@ -450,14 +450,14 @@ final class Agent implements AutoCloseable {
 
     /** Says in a sentence that the member at the local endpoint is not the one in etcd's settings; empty if it is. */
     private Optional<String> mismatch(Optional<Member> answering) {
-        return config.member().flatMap(known -> answering.flatMap(known::mismatch));
+        return config.member().flatMap(known -> answering.flatMap(known::describeNameMismatch));
     }
 
     /** The entry of this agent in the registry; empty while it does not know its member for certain. */
     private Optional<AgentView> registration(String version, String since) {
         return localNode()
                 .filter(local -> configured()
-                        .flatMap(member -> member.otherThanLocal(cluster()))
+                        .flatMap(member -> member.findMismatchedEntry(cluster()))
                         .isEmpty())
                 .map(local -> new AgentView(local.member().hex(), local.memberName(), identity.host(), version, since));
     }
@@ -512,7 +512,7 @@ final class Agent implements AutoCloseable {
     }
 
     private void logProblems() {
-        problems.get().forEach(problem -> log.warn("{}", problem.line()));
+        problems.get().forEach(problem -> log.warn("{}", problem.describe()));
         tls.flatMap(CurrentTls::fault)
                 .ifPresent(fault -> log.warn("{}. There is no TLS connection to etcd until that is fixed.", fault));
         config.login().flatMap(EtcdLogin::fault).ifPresent(fault -> log.warn("{}", fault));

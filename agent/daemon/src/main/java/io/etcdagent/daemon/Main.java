@@ -5,7 +5,7 @@ import io.etcdagent.daemon.config.AgentConfig;
 import io.etcdagent.daemon.config.ConfigReport;
 import io.etcdagent.daemon.config.Setting;
 import io.etcdagent.daemon.config.SettingValues;
-import io.etcdagent.daemon.discovery.ConfigWarnings.Problem;
+import io.etcdagent.daemon.discovery.ConfigWarnings.ConfigProblem;
 import io.etcdagent.daemon.discovery.LocalMember;
 import io.etcdagent.daemon.operation.Journal;
 import io.etcdagent.daemon.preflight.PreflightFinding;
@@ -239,7 +239,7 @@ public final class Main {
             boolean wrong = !report.errors().isEmpty();
             List<String> why = wrong
                     ? report.errors()
-                    : report.problems().stream().map(Problem::line).toList();
+                    : report.problems().stream().map(ConfigProblem::describe).toList();
             why.forEach(line -> err.println(start + line));
             return wrong ? USAGE : FAILED;
         }

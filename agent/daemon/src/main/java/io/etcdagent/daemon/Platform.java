@@ -42,8 +42,8 @@ class Platform {
     }
 
     /** Reads the configuration of the local member from its unit. */
-    EtcdDiscovery.Result discover(UnitName unit) {
-        return discovery().ofUnit(unit);
+    EtcdDiscovery.DiscoveryResult discover(UnitName unit) {
+        return discovery().discover(unit);
     }
 
     private static EtcdDiscovery discovery() {
@@ -57,7 +57,7 @@ class Platform {
      */
     Preflight preflight(AgentConfig config, List<Path> sandboxed) {
         return new HostPreflight(
-                () -> discovery().nextStartOfUnit(config.unit()),
+                () -> discovery().readNextStart(config.unit()),
                 JoinSettings.FILE,
                 config.stateDirectory(),
                 config.tls().map(TlsFiles::ca),
@@ -70,7 +70,8 @@ class Platform {
         return new SystemdUnit(
                 config.unit(),
                 RESCUE_TIMER,
-                new JoinSettings(JoinSettings.FILE, () -> discovery().joinObstacle(config.unit(), JoinSettings.FILE)));
+                new JoinSettings(
+                        JoinSettings.FILE, () -> discovery().findJoinBlocker(config.unit(), JoinSettings.FILE)));
     }
 
     /** Returns the kind of {@link #unit}, as reported by the API. */

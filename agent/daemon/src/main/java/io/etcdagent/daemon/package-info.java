@@ -14,7 +14,7 @@
  *   <li>whose turn it is in a rollout: {@code rollout.Rollout}, and for a backup: {@code backup.Backups};
  *   <li>how etcd is started and stopped: {@code unit.SystemdUnit};
  *   <li>the verdicts of {@code etcd-agentctl health}: {@code cluster.HealthReporter};
- *   <li>why a member is down: {@code diagnosis.FailureCatalogue};
+ *   <li>why a member is down: {@code diagnosis.FailureCatalog};
  *   <li>what a client certificate allows: {@code http.CertificateRoles}.
  * </ul>
  *

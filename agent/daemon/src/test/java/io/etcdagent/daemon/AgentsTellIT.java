@@ -47,7 +47,7 @@ final class AgentsTellIT {
     void aHealthyClusterIsToldAsItIs(TestAgents agents) throws Exception {
         TestAgent agent = agents.get(0);
         assertEquals(
-                Stream.concat(Arrays.stream(Check.values()).map(Check::id), Stream.of(PreflightReport.ID))
+                Stream.concat(Arrays.stream(Check.values()).map(Check::id), Stream.of(PreflightReport.CHECK_ID))
                         .toList(),
                 agent.client().freshHealth().checks().stream()
                         .map(CheckView::id)

@@ -60,7 +60,7 @@ class ChildProcessPlatform extends Platform {
     }
 
     @Override
-    EtcdDiscovery.Result discover(UnitName unit) {
+    EtcdDiscovery.DiscoveryResult discover(UnitName unit) {
         return ChildProcessDiscovery.discover(binary, environmentFile, stateDirectory);
     }
 

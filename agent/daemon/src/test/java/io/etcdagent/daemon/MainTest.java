@@ -4,7 +4,7 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.config.Setting;
-import io.etcdagent.daemon.discovery.ConfigWarnings.Problem;
+import io.etcdagent.daemon.discovery.ConfigWarnings.ConfigProblem;
 import io.etcdagent.daemon.discovery.EtcdDiscovery;
 import io.etcdagent.systemd.UnitName;
 import java.io.ByteArrayOutputStream;
@@ -31,8 +31,8 @@ class MainTest {
         }
 
         @Override
-        EtcdDiscovery.Result discover(UnitName unit) {
-            return EtcdDiscovery.Result.nothing(List.of(Problem.blocking("no etcd here", "Install it")));
+        EtcdDiscovery.DiscoveryResult discover(UnitName unit) {
+            return EtcdDiscovery.DiscoveryResult.unknown(List.of(ConfigProblem.blocking("no etcd here", "Install it")));
         }
     }
 

@@ -92,7 +92,7 @@ class SupervisedAgentTest {
                 // No etcd answers there, and the agent runs nevertheless.
                 "ETCD_AGENT_ENDPOINT",
                 "http://127.0.0.1:1"));
-        return ConfigReport.of(values, unit -> EtcdDiscovery.Result.nothing(List.of()))
+        return ConfigReport.of(values, unit -> EtcdDiscovery.DiscoveryResult.unknown(List.of()))
                 .config()
                 .orElseThrow();
     }

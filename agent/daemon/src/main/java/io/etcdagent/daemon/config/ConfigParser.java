@@ -246,7 +246,7 @@ final class ConfigParser {
     }
 
     private static URI clientUrl(String text) {
-        return EtcdSettings.url(text).orElseThrow(() -> new IllegalArgumentException(text));
+        return EtcdSettings.parseUrl(text).orElseThrow(() -> new IllegalArgumentException(text));
     }
 
     private static InetSocketAddress listenAddress(String text) {

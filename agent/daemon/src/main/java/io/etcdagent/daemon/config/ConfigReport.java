@@ -1,7 +1,7 @@
 package io.etcdagent.daemon.config;
 
 import io.etcdagent.daemon.discovery.ConfigWarnings;
-import io.etcdagent.daemon.discovery.ConfigWarnings.Problem;
+import io.etcdagent.daemon.discovery.ConfigWarnings.ConfigProblem;
 import io.etcdagent.daemon.discovery.EtcdDiscovery;
 import io.etcdagent.daemon.discovery.EtcdSettings;
 import io.etcdagent.daemon.discovery.LocalMember;
@@ -41,8 +41,8 @@ public record ConfigReport(
         SettingValues values,
         List<String> errors,
         Optional<AgentConfig> config,
-        EtcdDiscovery.Result detected,
-        List<Problem> problems) {
+        EtcdDiscovery.DiscoveryResult detected,
+        List<ConfigProblem> problems) {
 
     /** The widest value for which the next column is aligned. */
     private static final int WIDEST_VALUE = 48;
@@ -52,11 +52,11 @@ public record ConfigReport(
      *
      * @param discovery reads etcd's settings from the given unit; not called if the unit name is malformed
      */
-    public static ConfigReport of(SettingValues set, Function<UnitName, EtcdDiscovery.Result> discovery) {
+    public static ConfigReport of(SettingValues set, Function<UnitName, EtcdDiscovery.DiscoveryResult> discovery) {
         ConfigParser parser = new ConfigParser(set);
         UnitName unit = parser.unit();
-        EtcdDiscovery.Result detected =
-                parser.errors().isEmpty() ? discovery.apply(unit) : EtcdDiscovery.Result.nothing(List.of());
+        EtcdDiscovery.DiscoveryResult detected =
+                parser.errors().isEmpty() ? discovery.apply(unit) : EtcdDiscovery.DiscoveryResult.unknown(List.of());
         SettingValues values = set.with(detected.member());
         parser = new ConfigParser(values);
         Optional<AgentConfig> config = parser.config();
@@ -66,7 +66,7 @@ public record ConfigReport(
     /** This report, plus the problems of the certificates, which this reads and checks. */
     public ConfigReport withCertificates(Clock clock) {
         Instant now = clock.instant();
-        List<Problem> all = new ArrayList<>(problems);
+        List<ConfigProblem> all = new ArrayList<>(problems);
         config.ifPresent(found -> {
             all.addAll(ofConnection(found, now));
             found.remote().ifPresent(listener -> all.addAll(ofListener(listener, now)));
@@ -77,8 +77,8 @@ public record ConfigReport(
 
     /** This report, plus the problems of etcd's next start. */
     public ConfigReport with(PreflightReport preflight) {
-        Stream<Problem> findings = preflight.findings().stream()
-                .map(finding -> new Problem(
+        Stream<ConfigProblem> findings = preflight.findings().stream()
+                .map(finding -> new ConfigProblem(
                         finding.blocksRestart(), finding.message().replaceFirst("\\.$", ""), finding.remedy()));
         return new ConfigReport(
                 values,
@@ -93,19 +93,19 @@ public record ConfigReport(
     }
 
     /** Checks the certificates of the connection between the agent and its member. */
-    private static List<Problem> ofConnection(AgentConfig config, Instant now) {
-        List<Problem> problems = new ArrayList<>();
-        Optional<CertificateFile> served = config.member().flatMap(LocalMember::served);
-        served.ifPresent(shown -> problems.addAll(ConfigWarnings.ofEtcdsCertificate(shown, config.endpoint(), now)));
+    private static List<ConfigProblem> ofConnection(AgentConfig config, Instant now) {
+        List<ConfigProblem> problems = new ArrayList<>();
+        Optional<CertificateFile> served = config.member().flatMap(LocalMember::serverCertificate);
+        served.ifPresent(shown -> problems.addAll(ConfigWarnings.checkEtcdCertificate(shown, config.endpoint(), now)));
         config.tls()
                 .flatMap(TlsFiles::cert)
                 .map(CertificateFile::read)
-                .ifPresent(shown -> problems.addAll(ConfigWarnings.ofAgentsCertificate(shown, now)));
+                .ifPresent(shown -> problems.addAll(ConfigWarnings.checkAgentCertificate(shown, now)));
         config.tls().map(TlsFiles::ca).ifPresent(ca -> {
-            problems.addAll(ConfigWarnings.ofAuthorities(CertificateFile.read(ca), now));
+            problems.addAll(ConfigWarnings.checkAuthorities(CertificateFile.read(ca), now));
             served.map(CertificateFile::file)
                     .filter(certificate -> !CertificateFacts.signed(certificate, ca))
-                    .ifPresent(certificate -> problems.add(Problem.blocking(
+                    .ifPresent(certificate -> problems.add(ConfigProblem.blocking(
                             "etcd's certificate " + certificate + " is not signed by a CA in " + ca
                                     + ", which the agent verifies it with",
                             "Set ETCD_AGENT_CACERT in /etc/default/etcd-agent to the CA that signs server"
@@ -115,25 +115,25 @@ public record ConfigReport(
         return problems;
     }
 
-    private static List<Problem> ofListener(TlsListener.Settings listener, Instant now) {
+    private static List<ConfigProblem> ofListener(TlsListener.Settings listener, Instant now) {
         CertificateFile shown = CertificateFile.read(listener.files().cert());
         Path key = listener.files().key();
-        List<Problem> problems = new ArrayList<>(ConfigWarnings.ofListenersCertificate(shown, now));
+        List<ConfigProblem> problems = new ArrayList<>(ConfigWarnings.checkListenerCertificate(shown, now));
         if (ReadAccess.ofEverybody(key)) {
-            problems.add(Problem.warning(
+            problems.add(ConfigProblem.warning(
                     "The TLS listener's private key " + key
                             + " is not secret: everybody on this host may read it, and whoever has it can impersonate"
                             + " this agent",
                     "Run: chmod o= " + key + "; if anybody may have read it, issue a new key and certificate"));
         }
-        problems.addAll(ConfigWarnings.ofAuthorities(
+        problems.addAll(ConfigWarnings.checkAuthorities(
                 CertificateFile.read(listener.files().clientCa()), now));
         return problems;
     }
 
     /** Whether a later report may know more, when etcd runs. At boot etcd and the agent start at the same time. */
     public boolean provisional() {
-        return !values.isSet(Setting.ENDPOINT) && detected.provisional();
+        return !values.isSet(Setting.ENDPOINT) && detected.isProvisional();
     }
 
     /** Whether the agent must restart to reach etcd, according to a configuration that was found while etcd runs. */
@@ -149,40 +149,40 @@ public record ConfigReport(
      * @return this report, plus the problems with these files
      */
     public ConfigReport tryFiles() {
-        Stream<Problem> unusable = config.stream()
+        Stream<ConfigProblem> unusable = config.stream()
                 .flatMap(found -> Stream.of(
                         found.tls().flatMap(ConfigReport::unusable),
-                        found.login().flatMap(EtcdLogin::fault).map(fault -> Problem.blocking(fault, "")),
+                        found.login().flatMap(EtcdLogin::fault).map(fault -> ConfigProblem.blocking(fault, "")),
                         found.remote()
                                 .flatMap(listener -> listener.files().validate())
-                                .map(fault -> Problem.blocking(
+                                .map(fault -> ConfigProblem.blocking(
                                         "The TLS listener stays closed until its files can be used: " + fault,
                                         "See ETCD_AGENT_LISTEN_CERT, _KEY and _CACERT in /etc/default/etcd-agent"))))
                 .flatMap(Optional::stream);
-        Stream<Problem> otherUser = detected.unitUser().stream()
+        Stream<ConfigProblem> otherUser = detected.unitUser().stream()
                 .filter(user -> !user.equals(currentUser()))
-                .map(user -> Problem.warning(
+                .map(user -> ConfigProblem.warning(
                         "This check runs as " + currentUser() + ", but the agent runs as " + user
                                 + ", who may not be able to read the same files",
                         "Run: sudo -u " + user + " etcd-agent --check-config"));
-        List<Problem> all = Stream.of(problems.stream(), unusable, otherUser)
+        List<ConfigProblem> all = Stream.of(problems.stream(), unusable, otherUser)
                 .flatMap(each -> each)
                 .toList();
         return new ConfigReport(values, errors, config, detected, all);
     }
 
-    private static Optional<Problem> unusable(TlsFiles files) {
+    private static Optional<ConfigProblem> unusable(TlsFiles files) {
         try {
             CurrentTls.contextOf(files);
             return Optional.empty();
         } catch (TlsFilesException e) {
-            return Optional.of(Problem.blocking(String.valueOf(e.getMessage()), ""));
+            return Optional.of(ConfigProblem.blocking(String.valueOf(e.getMessage()), ""));
         }
     }
 
     /** Whether the agent can do its work. */
     public boolean passes() {
-        return errors.isEmpty() && problems.stream().noneMatch(Problem::blocking);
+        return errors.isEmpty() && problems.stream().noneMatch(ConfigProblem::blocking);
     }
 
     /** Prints each value and its source, what is known about the member, and then the problems, but not the errors. */
@@ -202,7 +202,7 @@ public record ConfigReport(
             row(rows, "advertises to peers", urls(etcd, "initial-advertise-peer-urls"));
             row(rows, "initial cluster", etcd.get("initial-cluster"));
             row(rows, "initial cluster state", etcd.get("initial-cluster-state"));
-            row(rows, "certificate", member.served().flatMap(served -> etcd.path("cert-file")));
+            row(rows, "certificate", member.serverCertificate().flatMap(served -> etcd.path("cert-file")));
         });
         int name = rows.stream().mapToInt(row -> row.get(0).length()).max().orElse(0);
         int value = rows.stream()
@@ -212,7 +212,7 @@ public record ConfigReport(
                 .orElse(0);
         String format = "%-" + name + "s  %-" + value + "s  %s%n";
         rows.forEach(row -> out.printf(format, row.toArray()));
-        problems.forEach(problem -> out.println((problem.blocking() ? "PROBLEM  " : "warning  ") + problem.line()));
+        problems.forEach(problem -> out.println((problem.blocking() ? "PROBLEM  " : "warning  ") + problem.describe()));
     }
 
     private static Optional<SourcedValue<String>> urls(EtcdSettings etcd, String name) {

@@ -3,7 +3,7 @@ package io.etcdagent.daemon.diagnosis;
 import io.etcdagent.daemon.cluster.OtherClusters;
 import io.etcdagent.daemon.cluster.OtherClusters.Conflict;
 import io.etcdagent.daemon.cluster.TlsAdvice;
-import io.etcdagent.daemon.diagnosis.Evidence.Outcome;
+import io.etcdagent.daemon.diagnosis.Evidence.ConditionResult;
 import io.etcdagent.daemon.etcd.TlsFailure;
 import java.util.List;
 import java.util.Optional;
@@ -13,28 +13,28 @@ final class ClusterEvidence {
 
     private ClusterEvidence() {}
 
-    static Outcome twoClusters(Evidence evidence) {
-        return Outcome.proof(split(evidence).map(Conflict::cause));
+    static ConditionResult twoClusters(Evidence evidence) {
+        return ConditionResult.proven(findSplit(evidence).map(Conflict::cause));
     }
 
-    static List<String> keepOneCluster(Evidence evidence) {
-        return split(evidence).map(Conflict::remedy).stream().toList();
+    static List<String> splitRemedy(Evidence evidence) {
+        return findSplit(evidence).map(Conflict::remedy).stream().toList();
     }
 
-    private static Optional<Conflict> split(Evidence evidence) {
+    private static Optional<Conflict> findSplit(Evidence evidence) {
         return OtherClusters.conflict(evidence.cluster(), evidence.node().unitName())
                 .filter(conflict -> evidence.cluster().isSplit());
     }
 
-    static Outcome lostWrites(Evidence evidence) {
-        return Outcome.proof(evidence.cluster().dataLoss().cluster());
+    static ConditionResult lostWrites(Evidence evidence) {
+        return ConditionResult.proven(evidence.cluster().dataLoss().cluster());
     }
 
-    static Outcome staleCa(Evidence evidence) {
-        return Outcome.proof(staleCaAdvice(evidence).map(TlsAdvice::cause));
+    static ConditionResult staleCa(Evidence evidence) {
+        return ConditionResult.proven(staleCaAdvice(evidence).map(TlsAdvice::cause));
     }
 
-    static List<String> reloadCa(Evidence evidence) {
+    static List<String> staleCaRemedy(Evidence evidence) {
         return staleCaAdvice(evidence)
                 .map(advice -> advice.remedy(evidence.node().unitName()))
                 .stream()

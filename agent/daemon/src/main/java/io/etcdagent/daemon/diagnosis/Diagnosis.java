@@ -1,7 +1,7 @@
 package io.etcdagent.daemon.diagnosis;
 
 import io.etcdagent.daemon.diagnosis.Evidence.Condition;
-import io.etcdagent.daemon.diagnosis.Evidence.Outcome;
+import io.etcdagent.daemon.diagnosis.Evidence.ConditionResult;
 import io.etcdagent.daemon.diagnosis.Failure.Kind;
 import io.etcdagent.daemon.diagnosis.Failure.Severity;
 import io.etcdagent.daemon.etcd.Member;
@@ -25,16 +25,16 @@ final class Diagnosis {
      * A failure that applies.
      *
      * @param line the line of etcd's log that shows it, shortened
-     * @param outcomes its proof if it is proven; otherwise what it needs besides the line
+     * @param results its proof if it is proven; otherwise what it needs besides the line
      */
-    private record Found(Failure failure, Optional<String> line, List<Outcome> outcomes, boolean proven) {
+    private record Match(Failure failure, Optional<String> line, List<ConditionResult> results, boolean proven) {
 
         /** A line alone may be about the data of another member. */
         boolean forbidsStart() {
             return failure.kind() == Kind.DATA && (proven || failure.recovery() == RecoveryAdvice.RECOMMENDED);
         }
 
-        boolean mayExplainExit() {
+        boolean canExplainExit() {
             return switch (failure.kind()) {
                 case DATA, EXIT -> true;
                 case CAUSE -> failure.severity() == Severity.FATAL;
@@ -46,134 +46,141 @@ final class Diagnosis {
     private Diagnosis() {}
 
     static DiagnosisReport of(Evidence evidence) {
-        Map<DiagnosisId, String> logged = logged(evidence.log().relevantRun());
-        Optional<String> exitLine = ExitEvidence.line(evidence).map(line -> EtcdLog.cut(line, 0, 0));
-        List<Found> found = new ArrayList<>();
+        Map<DiagnosisId, String> loggedLines = findLoggedFailures(evidence.log().relevantInvocation());
+        Optional<String> exitLine = ExitEvidence.exitLine(evidence).map(line -> EtcdLog.truncate(line, 0, 0));
+        List<Match> matches = new ArrayList<>();
         List<RuledOutView> ruledOut = new ArrayList<>();
-        for (Failure failure : FailureCatalogue.ALL) {
-            if (outcomes(failure.exclusions(), evidence).stream().anyMatch(Outcome::holds)) {
+        for (Failure failure : FailureCatalog.ALL) {
+            if (evaluate(failure.exclusions(), evidence).stream().anyMatch(ConditionResult::met)) {
                 continue;
             }
-            Optional<String> line = Optional.ofNullable(logged.get(failure.id()));
-            List<Outcome> proof = outcomes(failure.proof(), evidence);
-            if (!proof.isEmpty() && proof.stream().allMatch(Outcome::holds)) {
+            Optional<String> line = Optional.ofNullable(loggedLines.get(failure.id()));
+            List<ConditionResult> proof = evaluate(failure.proof(), evidence);
+            if (!proof.isEmpty() && proof.stream().allMatch(ConditionResult::met)) {
                 boolean quotesExit = failure.kind() == Kind.EXIT || failure.kind() == Kind.FALLBACK;
-                found.add(new Found(
+                matches.add(new Match(
                         failure,
                         quotesExit
                                 ? exitLine
-                                : line.filter(any -> evidence.change().isEmpty()),
+                                : line.filter(ignored -> evidence.change().isEmpty()),
                         proof,
                         true));
             } else if (line.isPresent()) {
-                List<Outcome> needs = outcomes(failure.needs(), evidence);
-                Optional<String> objection = evidence.change()
+                List<ConditionResult> preconditions = evaluate(failure.preconditions(), evidence);
+                Optional<String> contradiction = evidence.change()
                         .map(FileChange::describe)
-                        .or(() -> needs.stream()
-                                .filter(Outcome::fails)
-                                .map(Outcome::words)
+                        .or(() -> preconditions.stream()
+                                .filter(ConditionResult::unmet)
+                                .map(ConditionResult::message)
                                 .findFirst());
-                if (objection.isPresent()) {
-                    ruledOut.add(new RuledOutView(failure.id().wireName(), line.get(), objection.get()));
+                if (contradiction.isPresent()) {
+                    ruledOut.add(new RuledOutView(failure.id().wireName(), line.get(), contradiction.get()));
                 } else {
-                    found.add(new Found(failure, line, needs, false));
+                    matches.add(new Match(failure, line, preconditions, false));
                 }
             }
         }
-        List<Found> relevant = found.stream()
-                .filter(each -> !isRedundant(each, found, evidence))
-                .sorted(Comparator.comparing(each -> each.failure().severity()))
+        List<Match> relevant = matches.stream()
+                .filter(match -> !isRedundant(match, matches, evidence))
+                .sorted(Comparator.comparing(match -> match.failure().severity()))
                 .toList();
-        boolean mayStart = relevant.stream().noneMatch(Found::forbidsStart);
-        String member = evidence.notServing().words();
+        boolean canStart = relevant.stream().noneMatch(Match::forbidsStart);
+        String memberStatus = evidence.notServing().message();
         return new DiagnosisReport(
                 evidence.localId().map(MemberId::hex).orElse(""),
-                name(evidence),
+                memberName(evidence),
                 evidence.node().host(),
-                evidence.notServing().fails(),
-                evidence.unitWords().equals(member) ? member : evidence.unitWords() + " " + member,
-                relevant.stream().map(each -> finding(each, mayStart, evidence)).toList(),
+                evidence.notServing().unmet(),
+                evidence.describeUnit().equals(memberStatus)
+                        ? memberStatus
+                        : evidence.describeUnit() + " " + memberStatus,
+                relevant.stream()
+                        .map(match -> toView(match, canStart, evidence))
+                        .toList(),
                 List.copyOf(ruledOut),
-                evidence.log().last(),
-                List.copyOf(evidence.unseen()),
-                evidence.check().observedAt().toString());
+                evidence.log().tail(),
+                List.copyOf(evidence.skippedChecks()),
+                evidence.observation().observedAt().toString());
     }
 
-    private static boolean isRedundant(Found candidate, List<Found> all, Evidence evidence) {
+    private static boolean isRedundant(Match candidate, List<Match> matches, Evidence evidence) {
         return switch (candidate.failure().kind()) {
             // An operator who stopped the member may have replaced its data since etcd logged anything about it.
             case UNIT_STATE ->
-                all.stream()
-                        .anyMatch(other -> other.forbidsStart()
-                                && (other.proven() || candidate.failure().severity() != Severity.FATAL));
+                matches.stream()
+                        .anyMatch(match -> match.forbidsStart()
+                                && (match.proven() || candidate.failure().severity() != Severity.FATAL));
             // What is wrong with the data cannot explain an exit before etcd opened it.
             case FALLBACK -> {
-                boolean early = evidence.run().stage() == EtcdRun.Stage.CONFIGURING;
-                yield all.stream()
-                        .filter(Found::mayExplainExit)
-                        .anyMatch(other -> !early || other.line().isPresent() || !other.forbidsStart());
+                boolean beforeDataOpened = evidence.invocationLog().stage() == InvocationLog.Stage.CONFIGURING;
+                yield matches.stream()
+                        .filter(Match::canExplainExit)
+                        .anyMatch(match -> !beforeDataOpened || match.line().isPresent() || !match.forbidsStart());
             }
             case CAUSE, DATA, EXIT -> false;
         };
     }
 
-    private static String name(Evidence evidence) {
+    private static String memberName(Evidence evidence) {
         return evidence.localMember()
                 .map(Member::name)
                 .filter(name -> !name.isEmpty())
-                .or(() -> evidence.configured()
-                        .map(found -> found.settings().name().value()))
+                .or(() -> evidence.localConfig()
+                        .map(member -> member.settings().name().value()))
                 .orElse("");
     }
 
     /** The newest line that mentions a failure, by the failure's id. */
-    private static Map<DiagnosisId, String> logged(EtcdRun run) {
-        Map<DiagnosisId, String> logged = new EnumMap<>(DiagnosisId.class);
-        for (String line : run.sinceMembershipChange()) {
-            FailureCatalogue.mentionedIn(line)
-                    .ifPresent(found -> logged.put(found.failure().id(), EtcdLog.cut(line, found.from(), found.to())));
+    private static Map<DiagnosisId, String> findLoggedFailures(InvocationLog run) {
+        Map<DiagnosisId, String> loggedLines = new EnumMap<>(DiagnosisId.class);
+        for (String line : run.linesSinceMembershipChange()) {
+            FailureCatalog.findMention(line)
+                    .ifPresent(mention -> loggedLines.put(
+                            mention.failure().id(), EtcdLog.truncate(line, mention.from(), mention.to())));
         }
-        return logged;
+        return loggedLines;
     }
 
-    private static List<Outcome> outcomes(List<Condition> conditions, Evidence evidence) {
-        return conditions.stream().map(condition -> condition.outcome(evidence)).toList();
+    private static List<ConditionResult> evaluate(List<Condition> conditions, Evidence evidence) {
+        return conditions.stream()
+                .map(condition -> condition.evaluate(evidence))
+                .toList();
     }
 
-    /** @param mayStart whether nothing shows that the member's data is unusable */
-    private static FindingView finding(Found found, boolean mayStart, Evidence evidence) {
-        Failure failure = found.failure();
+    /** @param canStart whether nothing shows that the member's data is unusable */
+    private static FindingView toView(Match match, boolean canStart, Evidence evidence) {
+        Failure failure = match.failure();
         List<String> reasons = new ArrayList<>();
-        if (!failure.why().isEmpty()) {
-            reasons.add(evidence.named(failure.why()));
+        if (!failure.explanation().isEmpty()) {
+            reasons.add(evidence.expand(failure.explanation()));
         }
-        found.outcomes()
-                .forEach(outcome -> reasons.add(outcome.holds() ? outcome.words() : "Not known: " + outcome.words()));
+        match.results()
+                .forEach(outcome -> reasons.add(outcome.met() ? outcome.message() : "Not known: " + outcome.message()));
         List<String> next = new ArrayList<>();
-        failure.next().forEach(advice -> next.addAll(advice.steps(evidence)));
-        String avoid = failure.avoid();
-        if (failure.thenStart() && mayStart) {
+        failure.advice().forEach(advice -> next.addAll(advice.steps(evidence)));
+        String avoid = failure.warning();
+        if (failure.thenStart() && canStart) {
             next.add(NextSteps.start(evidence));
         } else if (failure.thenStart()) {
             avoid = "Fix this before you replace the member, or the new one fails too. Do not start etcd.";
         }
         RecoveryAdvice recovery = failure.recovery();
         if (recovery == RecoveryAdvice.RECOMMENDED) {
-            DiskEvidence.walWords(evidence).ifPresent(reasons::add);
-            boolean ahead = DiskEvidence.isAheadOfCluster(evidence);
-            next.addAll(ahead ? NextSteps.keepOrReplace(evidence) : NextSteps.replace(evidence));
+            DiskEvidence.describeWal(evidence).ifPresent(reasons::add);
+            boolean aheadOfCluster = DiskEvidence.isAheadOfCluster(evidence);
+            next.addAll(aheadOfCluster ? NextSteps.keepOrReplace(evidence) : NextSteps.replace(evidence));
             // No agent replaces a member unless everything that the diagnosis needs was seen to hold.
-            recovery = !ahead && found.outcomes().stream().allMatch(Outcome::holds)
+            recovery = !aheadOfCluster && match.results().stream().allMatch(ConditionResult::met)
                     ? recovery
                     : RecoveryAdvice.OPERATOR_DECISION;
         }
         return new FindingView(
                 failure.id().wireName(),
-                evidence.named(failure.meaning()),
-                found.line().orElse(null),
+                evidence.expand(failure.description()),
+                match.line().orElse(null),
                 List.copyOf(reasons),
-                next.stream().map(evidence::named).toList(),
-                evidence.named(avoid),
+                next.stream().map(evidence::expand).toList(),
+                evidence.expand(avoid),
                 recovery);
     }
 }

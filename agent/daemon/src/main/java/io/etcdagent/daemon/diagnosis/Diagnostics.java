@@ -28,44 +28,44 @@ import java.util.stream.Stream;
 public final class Diagnostics implements Supplier<DiagnosisReport> {
 
     /** A Go program that crashes prints 200 lines after the cause; a rejected peer causes hundreds a second. */
-    private static final int LINES = 2000;
+    private static final int MAX_LOG_LINES = 2000;
 
     /**
      * Longer than a supervisor waits before it restarts etcd, and etcd then runs until it fails in the same way again.
      */
-    private static final Duration JUST_STARTED = Duration.ofMinutes(1);
+    private static final Duration MAX_RESTART_AGE = Duration.ofMinutes(1);
 
     private final NodeIdentity node;
     private final EtcdUnit unit;
-    private final Supplier<HealthObservation> freshLook;
-    private final Supplier<Optional<LocalMember>> configured;
+    private final Supplier<HealthObservation> observer;
+    private final Supplier<Optional<LocalMember>> localMember;
     private final Supplier<Optional<LastOperation>> lastOperation;
     private final DiskReader diskReader;
-    private final Supplier<Map<MemberId, Mark>> highWater;
+    private final Supplier<Map<MemberId, Mark>> highWaterMarks;
 
     /**
      * Makes no requests yet.
      *
-     * @param freshLook returns a check that starts after the call, or an empty one if there can be none
-     * @param configured returns etcd's current settings
+     * @param observer returns a check that starts after the call, or an empty one if there can be none
+     * @param localMember returns etcd's current settings
      * @param lastOperation returns this agent's newest operation
-     * @param highWater returns how far each member's log certainly reached
+     * @param highWaterMarks returns how far each member's log certainly reached
      */
     public Diagnostics(
             NodeIdentity node,
             EtcdUnit unit,
-            Supplier<HealthObservation> freshLook,
-            Supplier<Optional<LocalMember>> configured,
+            Supplier<HealthObservation> observer,
+            Supplier<Optional<LocalMember>> localMember,
             Supplier<Optional<LastOperation>> lastOperation,
             DiskReader diskReader,
-            Supplier<Map<MemberId, Mark>> highWater) {
+            Supplier<Map<MemberId, Mark>> highWaterMarks) {
         this.node = node;
         this.unit = unit;
-        this.freshLook = freshLook;
-        this.configured = configured;
+        this.observer = observer;
+        this.localMember = localMember;
         this.lastOperation = lastOperation;
         this.diskReader = diskReader;
-        this.highWater = highWater;
+        this.highWaterMarks = highWaterMarks;
     }
 
     /**
@@ -74,39 +74,48 @@ public final class Diagnostics implements Supplier<DiagnosisReport> {
      */
     @Override
     public DiagnosisReport get() {
-        return of(freshLook.get());
+        return diagnose(observer.get());
     }
 
     /** Like {@link #get}, but based on a health check that was made just now. */
-    public DiagnosisReport of(HealthObservation check) {
-        List<String> unseen = new ArrayList<>();
-        Optional<LocalMember> member = configured.get();
+    public DiagnosisReport diagnose(HealthObservation observation) {
+        List<String> skippedChecks = new ArrayList<>();
+        Optional<LocalMember> member = localMember.get();
         if (member.isEmpty()) {
-            unseen.add("etcd's configuration, and so its data directory, is not known; see: etcd-agent --check-config");
+            skippedChecks.add(
+                    "etcd's configuration, and so its data directory, is not known; see: etcd-agent --check-config");
         }
-        if (check.unit().isEmpty()) {
-            unseen.add("The unit: " + check.unitFailure().orElse("no reason was given"));
+        if (observation.unit().isEmpty()) {
+            skippedChecks.add("The unit: " + observation.unitFailure().orElse("no reason was given"));
         }
-        boolean down = check.unit().filter(state -> state.mainPid() == 0).isPresent();
-        EtcdLog log = log(check, member.flatMap(LocalMember::logFile), unseen);
+        boolean down = observation.unit().filter(state -> state.mainPid() == 0).isPresent();
+        EtcdLog log = readLog(observation, member.flatMap(LocalMember::logFile), skippedChecks);
         if (!down && member.isPresent()) {
-            log = withoutOldCertificateErrors(log, member.get());
+            log = dropStaleCertificateErrors(log, member.get());
         }
-        EtcdRun run = log.relevantRun();
+        InvocationLog run = log.relevantInvocation();
         Optional<FileChange> change = down && !run.lines().isEmpty()
-                ? changeAfterExit(run, check.unit().flatMap(UnitState::since), member, unseen)
+                ? findChangeAfterExit(run, observation.unit().flatMap(UnitState::since), member, skippedChecks)
                 : Optional.empty();
-        boolean checkBackend = change.isEmpty() && isUnexplainedCrash(run);
-        Optional<DiskEvidence> disk = member.map(found -> diskReader.read(found, down, checkBackend));
-        disk.flatMap(DiskEvidence::walTrouble).ifPresent(unseen::add);
-        return Diagnosis.of(
-                new Evidence(node, check, member, disk, log, change, lastOperation.get(), highWater.get(), unseen));
+        boolean checkDatabase = change.isEmpty() && isUnexplainedCrash(run);
+        Optional<DiskEvidence> disk = member.map(config -> diskReader.read(config, down, checkDatabase));
+        disk.flatMap(DiskEvidence::walError).ifPresent(skippedChecks::add);
+        return Diagnosis.of(new Evidence(
+                node,
+                observation,
+                member,
+                disk,
+                log,
+                change,
+                lastOperation.get(),
+                highWaterMarks.get(),
+                skippedChecks));
     }
 
-    private static boolean isUnexplainedCrash(EtcdRun run) {
+    private static boolean isUnexplainedCrash(InvocationLog run) {
         return run.hasCrashed()
-                && run.stage() != EtcdRun.Stage.CONFIGURING
-                && run.exitLine().flatMap(FailureCatalogue::mentionedIn).isEmpty();
+                && run.stage() != InvocationLog.Stage.CONFIGURING
+                && run.exitLine().flatMap(FailureCatalog::findMention).isEmpty();
     }
 
     /**
@@ -114,39 +123,40 @@ public final class Diagnostics implements Supplier<DiagnosisReport> {
      *
      * @param downSince when the unit reached its state, in whole seconds
      */
-    private Optional<FileChange> changeAfterExit(
-            EtcdRun run, Optional<Instant> downSince, Optional<LocalMember> member, List<String> unseen) {
-        Optional<Instant> processEnded = downSince.map(since -> since.plusSeconds(1));
-        Optional<Instant> failed = run.exitLine().flatMap(EtcdRun::timeOf).or(() -> processEnded);
+    private Optional<FileChange> findChangeAfterExit(
+            InvocationLog run, Optional<Instant> downSince, Optional<LocalMember> member, List<String> skippedChecks) {
+        Optional<Instant> exitedAt = downSince.map(since -> since.plusSeconds(1));
+        Optional<Instant> failedAt =
+                run.exitLine().flatMap(InvocationLog::parseTimestamp).or(() -> exitedAt);
         List<Path> settings = new ArrayList<>(member.map(Diagnostics::tlsFiles).orElse(List.of()));
         try {
             settings.addAll(unit.settingsFiles());
         } catch (UnitException e) {
-            unseen.add("Whether etcd's settings have changed: " + e.getMessage());
+            skippedChecks.add("Whether etcd's settings have changed: " + e.getMessage());
         }
         member.flatMap(LocalMember::logFile).ifPresent(settings::remove);
         // etcd itself writes to its data until its process ends.
-        return changeAfter(failed, settings)
-                .or(() -> changeAfter(
-                        processEnded, member.map(DiskReader::dataFiles).orElse(List.of())));
+        return findChangeAfter(failedAt, settings)
+                .or(() -> findChangeAfter(
+                        exitedAt, member.map(DiskReader::dataFiles).orElse(List.of())));
     }
 
-    private static Optional<FileChange> changeAfter(Optional<Instant> time, List<Path> files) {
+    private static Optional<FileChange> findChangeAfter(Optional<Instant> time, List<Path> files) {
         return time.flatMap(
                 limit -> FileChange.latest(files).filter(change -> change.time().isAfter(limit)));
     }
 
     /** Certificates are the only files that a running etcd reloads. Errors that still apply are logged again. */
-    private static EtcdLog withoutOldCertificateErrors(EtcdLog log, LocalMember member) {
+    private static EtcdLog dropStaleCertificateErrors(EtcdLog log, LocalMember member) {
         return FileChange.latest(tlsFiles(member))
-                .filter(change -> log.relevantRun().stage() != EtcdRun.Stage.LOADING_DATA)
+                .filter(change -> log.relevantInvocation().stage() != InvocationLog.Stage.LOADING_DATA)
                 .map(change -> new EtcdLog(
-                        log.run().stream()
-                                .filter(line -> EtcdRun.timeOf(line)
+                        log.current().stream()
+                                .filter(line -> InvocationLog.parseTimestamp(line)
                                         .filter(time -> time.isBefore(change.time()))
                                         .isEmpty())
                                 .toList(),
-                        log.before()))
+                        log.previous()))
                 .orElse(log);
     }
 
@@ -158,39 +168,41 @@ public final class Diagnostics implements Supplier<DiagnosisReport> {
     }
 
     /** etcd may write its log to a file ({@code --log-outputs}), and then its supervisor has hardly any of it. */
-    private EtcdLog log(HealthObservation check, Optional<Path> ownFile, List<String> unseen) {
+    private EtcdLog readLog(HealthObservation observation, Optional<Path> logFile, List<String> skippedChecks) {
         List<String> run = new ArrayList<>();
-        List<String> before = List.of();
-        if (ownFile.isPresent()) {
+        List<String> previousRun = List.of();
+        if (logFile.isPresent()) {
             try {
-                run.addAll(EtcdRun.latestIn(LogTail.read(ownFile.get(), LINES)).lines());
+                run.addAll(InvocationLog.fromLatest(LogTail.read(logFile.get(), MAX_LOG_LINES))
+                        .lines());
             } catch (IOException e) {
-                unseen.add("etcd's log is in " + ownFile.get() + ", which this agent cannot read: " + e);
+                skippedChecks.add("etcd's log is in " + logFile.get() + ", which this agent cannot read: " + e);
             }
         }
         try {
-            run.addAll(unit.invocationLog(LINES));
+            run.addAll(unit.invocationLog(MAX_LOG_LINES));
             // A run that has ended speaks for itself.
-            if (check.unit()
-                    .filter(state -> startedAgain(state, check.observedAt()))
+            if (observation
+                    .unit()
+                    .filter(state -> isRecentlyAutoRestarted(state, observation.observedAt()))
                     .filter(state -> state.mainPid() != 0 || run.isEmpty())
                     .isPresent()) {
-                before = EtcdLog.runBefore(unit.logTail(LINES));
+                previousRun = EtcdLog.previousInvocationLines(unit.logTail(MAX_LOG_LINES));
             }
         } catch (UnitException e) {
-            unseen.add("etcd's log: " + e.getMessage());
+            skippedChecks.add("etcd's log: " + e.getMessage());
         }
-        return new EtcdLog(run, before);
+        return new EtcdLog(run, previousRun);
     }
 
     /**
      * Whether the supervisor restarted etcd so recently that etcd may not have failed again yet, and nobody has stopped
      * it since.
      */
-    private static boolean startedAgain(UnitState state, Instant now) {
-        boolean young = state.since()
-                .filter(since -> Duration.between(since, now).compareTo(JUST_STARTED) < 0)
+    private static boolean isRecentlyAutoRestarted(UnitState state, Instant now) {
+        boolean recent = state.since()
+                .filter(since -> Duration.between(since, now).compareTo(MAX_RESTART_AGE) < 0)
                 .isPresent();
-        return state.restarts() > 0 && young && state.activeState() != ActiveState.INACTIVE;
+        return state.restarts() > 0 && recent && state.activeState() != ActiveState.INACTIVE;
     }
 }

@@ -1,6 +1,6 @@
 package io.etcdagent.daemon.diagnosis;
 
-import io.etcdagent.daemon.diagnosis.DiskEvidence.State;
+import io.etcdagent.daemon.diagnosis.DiskEvidence.DirectoryState;
 import io.etcdagent.daemon.discovery.LocalMember;
 import io.etcdagent.daemon.time.Deadline;
 import io.etcdagent.datadir.CorruptionException;
@@ -33,10 +33,10 @@ import java.util.stream.Stream;
 public final class DiskReader {
 
     /** Enough for several hundred megabytes on a healthy disk. Somebody is waiting for the diagnosis. */
-    private static final Duration WITHIN = Duration.ofSeconds(4);
+    private static final Duration READ_TIMEOUT = Duration.ofSeconds(4);
 
     /** A snapshot's term and index (server/etcdserver/api/snap/snapshotter.go). */
-    private static final Pattern SNAPSHOT = Pattern.compile("^[0-9a-f]{16}-([0-9a-f]{16})\\.snap$");
+    private static final Pattern SNAPSHOT_NAME = Pattern.compile("^[0-9a-f]{16}-([0-9a-f]{16})\\.snap$");
 
     private static final String BACKEND = "member/snap/db";
 
@@ -44,10 +44,10 @@ public final class DiskReader {
     private final LongSupplier nanoClock;
 
     // A diagnosis may be requested every few seconds, so a log that has not changed since is not read again.
-    private Map<Path, Map<String, Object>> lastFiles = Map.of();
-    private Optional<WalSummary> last = Optional.empty();
-    private Optional<FileChange> checkedBackend = Optional.empty();
-    private Optional<String> backendDamage = Optional.empty();
+    private Map<Path, Map<String, Object>> cachedFingerprints = Map.of();
+    private Optional<WalSummary> cachedWal = Optional.empty();
+    private Optional<FileChange> checkedDatabase = Optional.empty();
+    private Optional<String> databaseCorruption = Optional.empty();
 
     /** @param locks show whether an etcd is using a log */
     public DiskReader(LockTable locks, LongSupplier nanoClock) {
@@ -55,36 +55,36 @@ public final class DiskReader {
         this.nanoClock = nanoClock;
     }
 
-    /** @param checkBackend whether to check the backend file too, which takes as long as reading the log */
-    DiskEvidence read(LocalMember member, boolean etcdDown, boolean checkBackend) {
+    /** @param checkDatabase whether to check the backend file too, which takes as long as reading the log */
+    DiskEvidence read(LocalMember member, boolean etcdDown, boolean checkDatabase) {
         Path directory = member.settings().dataDirectory().value();
         Path walDirectory = walDirectory(member);
         Optional<WalSummary> wal = Optional.empty();
-        Optional<String> trouble = Optional.empty();
+        Optional<String> walError = Optional.empty();
         if (etcdDown) {
             try {
-                wal = Optional.of(wal(MemberFiles.of(directory, member.walDirectory())));
+                wal = Optional.of(readWal(MemberFiles.of(directory, member.walDirectory())));
             } catch (NoSuchFileException e) {
                 // The names of the files, which are read below, show what is missing.
             } catch (AccessDeniedException e) {
-                trouble = Optional.of("this agent may not read " + e.getFile() + " (see: ls -ln " + e.getFile() + ")");
+                walError = Optional.of("this agent may not read " + e.getFile() + " (see: ls -ln " + e.getFile() + ")");
             } catch (IOException | UncheckedIOException e) {
-                trouble = Optional.of(String.valueOf(e.getMessage()));
+                walError = Optional.of(String.valueOf(e.getMessage()));
             }
         }
-        State state = State.HOLDS_FILES;
+        DirectoryState state = DirectoryState.NOT_EMPTY;
         List<String> segments = List.of();
         List<String> snapshots = List.of();
         try {
-            if (files(directory).isEmpty()) {
-                state = State.EMPTY;
+            if (listFiles(directory).isEmpty()) {
+                state = DirectoryState.EMPTY;
             }
-            segments = names(walDirectory);
-            snapshots = names(directory.resolve("member/snap"));
+            segments = listNames(walDirectory);
+            snapshots = listNames(directory.resolve("member/snap"));
         } catch (NoSuchFileException | NotDirectoryException e) {
-            state = State.MISSING;
+            state = DirectoryState.MISSING;
         } catch (IOException e) {
-            state = State.UNREADABLE;
+            state = DirectoryState.UNREADABLE;
         }
         return new DiskEvidence(
                 directory,
@@ -93,13 +93,13 @@ public final class DiskReader {
                 (int) segments.stream().filter(name -> name.endsWith(".wal")).count(),
                 snapshots.contains("db"),
                 snapshots.stream()
-                        .flatMap(name -> SNAPSHOT.matcher(name).results())
+                        .flatMap(name -> SNAPSHOT_NAME.matcher(name).results())
                         .mapToLong(name -> Long.parseUnsignedLong(name.group(1), 16))
                         .max(),
                 freeBytes(directory),
                 wal,
-                trouble.map(why -> "The member's log on the disk could not be read: " + why),
-                checkBackend ? backendDamage(directory.resolve(BACKEND)) : Optional.empty());
+                walError.map(reason -> "The member's log on the disk could not be read: " + reason),
+                checkDatabase ? findDatabaseCorruption(directory.resolve(BACKEND)) : Optional.empty());
     }
 
     private static Path walDirectory(LocalMember member) {
@@ -114,17 +114,18 @@ public final class DiskReader {
     }
 
     /** The same check as {@code db check}; empty if the file is sound, or could not be checked in time. */
-    private synchronized Optional<String> backendDamage(Path file) {
+    private synchronized Optional<String> findDatabaseCorruption(Path file) {
         Optional<FileChange> version = FileChange.latest(List.of(file));
-        if (!version.equals(checkedBackend)) {
-            checkedBackend = version;
-            backendDamage = checkBackend(file).map(damage -> "The check of the file found: " + damage + ".");
+        if (!version.equals(checkedDatabase)) {
+            checkedDatabase = version;
+            databaseCorruption =
+                    checkDatabase(file).map(corruption -> "The check of the file found: " + corruption + ".");
         }
-        return backendDamage;
+        return databaseCorruption;
     }
 
-    private Optional<String> checkBackend(Path file) {
-        Deadline deadline = Deadline.after(WITHIN, nanoClock);
+    private Optional<String> checkDatabase(Path file) {
+        Deadline deadline = Deadline.after(READ_TIMEOUT, nanoClock);
         try {
             BoltCheck.Result result = KeyStore.read(
                             file,
@@ -144,57 +145,57 @@ public final class DiskReader {
     }
 
     /** Reads the log. It must not change meanwhile: if etcd is started, a half-written log looks like damage. */
-    private synchronized WalSummary wal(MemberFiles where) throws IOException {
-        Map<Path, Map<String, Object>> files = stamps(where);
-        if (last.isPresent() && files.equals(lastFiles)) {
-            return last.get();
+    private synchronized WalSummary readWal(MemberFiles memberFiles) throws IOException {
+        Map<Path, Map<String, Object>> files = fingerprints(memberFiles);
+        if (cachedWal.isPresent() && files.equals(cachedFingerprints)) {
+            return cachedWal.get();
         }
-        List<String> segments = MemberFiles.segments(where.wal());
-        Deadline deadline = Deadline.after(WITHIN, nanoClock);
-        WalSummary read = WalSummary.of(where, locks, () -> {
+        List<String> segments = MemberFiles.segments(memberFiles.wal());
+        Deadline deadline = Deadline.after(READ_TIMEOUT, nanoClock);
+        WalSummary summary = WalSummary.of(memberFiles, locks, () -> {
             if (deadline.passed()) {
-                throw new IOException("it was not read to its end within " + WITHIN.toSeconds()
-                        + " s; to read all of it: etcd-agentctl wal summary --dir " + where.wal());
+                throw new IOException("it was not read to its end within " + READ_TIMEOUT.toSeconds()
+                        + " s; to read all of it: etcd-agentctl wal summary --dir " + memberFiles.wal());
             }
         });
-        if (!stamps(where).equals(files)) {
+        if (!fingerprints(memberFiles).equals(files)) {
             throw new IOException("it changed while it was read; try again: etcd-agentctl diagnose");
         }
-        Path newest = where.wal().resolve(segments.get(segments.size() - 1));
-        if (!locks.free(newest)) {
-            throw new IOException("another process may be using it (see: fuser -v " + newest
+        Path latestSegment = memberFiles.wal().resolve(segments.get(segments.size() - 1));
+        if (!locks.free(latestSegment)) {
+            throw new IOException("another process may be using it (see: fuser -v " + latestSegment
                     + "); try again: etcd-agentctl diagnose");
         }
         // Only a successful result is remembered: an obstacle may disappear without any change to the files.
-        lastFiles = files;
-        last = Optional.of(read);
-        return read;
+        cachedFingerprints = files;
+        cachedWal = Optional.of(summary);
+        return summary;
     }
 
     /**
      * Everything that changes when somebody writes, replaces or gives away a file. Nobody can set its {@code ctime}.
      */
-    private static Map<Path, Map<String, Object>> stamps(MemberFiles where) throws IOException {
-        Map<Path, Map<String, Object>> stamps = new HashMap<>();
-        for (Path directory : List.of(where.wal(), where.snap())) {
-            for (Path file : files(directory)) {
+    private static Map<Path, Map<String, Object>> fingerprints(MemberFiles memberFiles) throws IOException {
+        Map<Path, Map<String, Object>> fingerprints = new HashMap<>();
+        for (Path directory : List.of(memberFiles.wal(), memberFiles.snap())) {
+            for (Path file : listFiles(directory)) {
                 try {
-                    stamps.put(file, Files.readAttributes(file, "unix:ino,size,lastModifiedTime,ctime"));
+                    fingerprints.put(file, Files.readAttributes(file, "unix:ino,size,lastModifiedTime,ctime"));
                 } catch (NoSuchFileException e) {
                     // The target of a link may still exist for another process.
                     throw new IOException(file + " is a broken link, or was just removed", e);
                 }
             }
         }
-        return stamps;
+        return fingerprints;
     }
 
     /**
      * The names of the files; empty only if there is no such directory. A directory that cannot be read is not empty.
      */
-    private static List<String> names(Path directory) throws IOException {
+    private static List<String> listNames(Path directory) throws IOException {
         try {
-            return files(directory).stream()
+            return listFiles(directory).stream()
                     .map(file -> String.valueOf(file.getFileName()))
                     .toList();
         } catch (NoSuchFileException | NotDirectoryException e) {
@@ -202,7 +203,7 @@ public final class DiskReader {
         }
     }
 
-    private static List<Path> files(Path directory) throws IOException {
+    private static List<Path> listFiles(Path directory) throws IOException {
         try (Stream<Path> files = Files.list(directory)) {
             return files.toList();
         } catch (UncheckedIOException e) {

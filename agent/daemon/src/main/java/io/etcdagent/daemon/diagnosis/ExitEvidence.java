@@ -1,7 +1,7 @@
 package io.etcdagent.daemon.diagnosis;
 
-import io.etcdagent.daemon.diagnosis.EtcdRun.Stage;
-import io.etcdagent.daemon.diagnosis.Evidence.Outcome;
+import io.etcdagent.daemon.diagnosis.Evidence.ConditionResult;
+import io.etcdagent.daemon.diagnosis.InvocationLog.Stage;
 import io.etcdagent.daemon.discovery.EtcdSettings;
 import io.etcdagent.daemon.discovery.LocalMember;
 import io.etcdagent.daemon.discovery.SourcedValue;
@@ -16,62 +16,64 @@ final class ExitEvidence {
     private ExitEvidence() {}
 
     /** The line with which etcd exited; empty if it did not, or if that is no longer evidence. */
-    static Optional<String> line(Evidence evidence) {
-        EtcdRun run = evidence.run();
-        boolean failed = evidence.check()
+    static Optional<String> exitLine(Evidence evidence) {
+        InvocationLog invocation = evidence.invocationLog();
+        boolean failed = evidence.observation()
                 .unit()
                 .filter(unit -> unit.mainPid() == 0 && unit.result().equals("exit-code"))
                 .isPresent();
-        return run.exitLine().or(() -> run.lastMessage().filter(line -> failed));
+        return invocation.exitLine().or(() -> invocation.lastMessage().filter(line -> failed));
     }
 
-    static Outcome exited(Evidence evidence) {
-        return line(evidence).isPresent() ? evidence.notServing() : Outcome.fails("etcd has logged no fatal error.");
+    static ConditionResult exited(Evidence evidence) {
+        return exitLine(evidence).isPresent()
+                ? evidence.notServing()
+                : ConditionResult.unmet("etcd has logged no fatal error.");
     }
 
-    static Outcome exitedBeforeOpeningData(Evidence evidence) {
-        return evidence.run().stage() == Stage.CONFIGURING
+    static ConditionResult exitedBeforeOpeningData(Evidence evidence) {
+        return evidence.invocationLog().stage() == Stage.CONFIGURING
                 ? exited(evidence)
-                : Outcome.fails("etcd may have opened its data.");
+                : ConditionResult.unmet("etcd may have opened its data.");
     }
 
-    static Outcome crashedWhileLoadingData(Evidence evidence) {
-        return evidence.run().stage() == Stage.LOADING_DATA
-                        && evidence.run().hasCrashed()
-                        && DiskEvidence.dataPresent(evidence).holds()
+    static ConditionResult crashedWhileLoadingData(Evidence evidence) {
+        return evidence.invocationLog().stage() == Stage.LOADING_DATA
+                        && evidence.invocationLog().hasCrashed()
+                        && DiskEvidence.dataPresent(evidence).met()
                 ? exited(evidence)
-                : Outcome.fails("etcd did not crash while loading its data.");
+                : ConditionResult.unmet("etcd did not crash while loading its data.");
     }
 
-    static Outcome cannotCreateDataDirectory(Evidence evidence) {
-        return line(evidence)
+    static ConditionResult cannotCreateDataDirectory(Evidence evidence) {
+        return exitLine(evidence)
                         .filter(line ->
                                 CANNOT_CREATE_DATA_DIRECTORY.matcher(line).find())
                         .isPresent()
                 ? DiskEvidence.directoryMissing(evidence)
-                : Outcome.fails("etcd did not fail to create its data directory.");
+                : ConditionResult.unmet("etcd did not fail to create its data directory.");
     }
 
     /** The default data directory cannot be created, so it has never held the member's data. */
-    static Outcome needsDataDirectorySetting(Evidence evidence) {
-        return cannotCreateDataDirectory(evidence).holds()
-                ? Outcome.proof(evidence.configured()
+    static ConditionResult needsDataDirectorySetting(Evidence evidence) {
+        return cannotCreateDataDirectory(evidence).met()
+                ? ConditionResult.proven(evidence.localConfig()
                         .map(LocalMember::settings)
                         .filter(settings -> settings.get("data-dir").isEmpty())
                         .map(settings -> "Without that setting, etcd uses NAME.etcd in its working directory, "
                                 + settings.workingDirectory() + "."))
-                : Outcome.fails("etcd did not fail to create its data directory.");
+                : ConditionResult.unmet("etcd did not fail to create its data directory.");
     }
 
-    static Outcome httpsWithoutCertificate(Evidence evidence) {
-        return Outcome.proof(evidence.configured()
+    static ConditionResult httpsWithoutCertificate(Evidence evidence) {
+        return ConditionResult.proven(evidence.localConfig()
                 .map(LocalMember::settings)
-                .flatMap(settings -> missingCertificate(settings, "listen-peer-urls", "peer-")
-                        .or(() -> missingCertificate(settings, "listen-client-urls", ""))));
+                .flatMap(settings -> findMissingCertificate(settings, "listen-peer-urls", "peer-")
+                        .or(() -> findMissingCertificate(settings, "listen-client-urls", ""))));
     }
 
-    private static Optional<String> missingCertificate(EtcdSettings settings, String urls, String prefix) {
-        boolean https = settings.urls(urls).value().stream()
+    private static Optional<String> findMissingCertificate(EtcdSettings settings, String urlSetting, String prefix) {
+        boolean https = settings.urls(urlSetting).value().stream()
                 .anyMatch(url -> url.getScheme().equals("https"));
         boolean automatic = settings.get(prefix + "auto-tls")
                 .map(SourcedValue::value)
@@ -80,13 +82,13 @@ final class ExitEvidence {
         boolean complete = settings.get(prefix + "cert-file").isPresent()
                 && settings.get(prefix + "key-file").isPresent();
         return https && !automatic && !complete
-                ? Optional.of(urls + " has an https URL, but its certificate or key is not set.")
+                ? Optional.of(urlSetting + " has an https URL, but its certificate or key is not set.")
                 : Optional.empty();
     }
 
-    static Outcome changedSinceExit(Evidence evidence) {
-        return Outcome.proof(evidence.change()
-                .filter(change -> !evidence.unitStopped().holds())
+    static ConditionResult changedSinceExit(Evidence evidence) {
+        return ConditionResult.proven(evidence.change()
+                .filter(change -> !evidence.unitStopped().met())
                 .map(FileChange::describe));
     }
 }

@@ -11,39 +11,39 @@ import java.util.stream.Stream;
 /**
  * One way in which etcd fails, and how to recognise it. The failure is found if all of its proof holds. It is also
  * found if a line of etcd's log mentions it and none of its needs is seen to fail. The sentences may contain
- * placeholders for this node's names, see {@link Evidence#named}.
+ * placeholders for this node's names, see {@link Evidence#expand}.
  *
  * @param id the same in every version of the agent, in kebab-case
- * @param logs patterns for what etcd logs, any of which is enough; none if the failure shows elsewhere
- * @param needs what must hold in addition to such a line, which may be old
+ * @param logPatterns patterns for what etcd logs, any of which is enough; none if the failure shows elsewhere
+ * @param preconditions what must hold in addition to such a line, which may be old
  * @param proof what proves the failure without a line; none if only the log shows it
- * @param meaning what is wrong
- * @param why why the evidence means that; may be empty
+ * @param description what is wrong
+ * @param explanation why the evidence means that; may be empty
  * @param exclusions conditions under which a more specific failure is reported instead, any of which is enough
- * @param next what to do next, with the command to run. If replacing the member repairs the failure, what to do before
+ * @param advice what to do next, with the command to run. If replacing the member repairs the failure, what to do before
  *     that
  * @param thenStart whether etcd has to be started afterwards. That is only advised if its data is usable
- * @param avoid what not to do
+ * @param warning what not to do
  * @param recovery whether replacing the member repairs the failure, if all that it needs is seen to hold
  */
 record Failure(
         DiagnosisId id,
         Severity severity,
         Kind kind,
-        List<Pattern> logs,
-        List<Condition> needs,
+        List<Pattern> logPatterns,
+        List<Condition> preconditions,
         List<Condition> proof,
         List<Condition> exclusions,
-        String meaning,
-        String why,
-        List<Advice> next,
+        String description,
+        String explanation,
+        List<Advice> advice,
         boolean thenStart,
-        String avoid,
+        String warning,
         RecoveryAdvice recovery) {
 
     Failure {
-        logs = List.copyOf(logs);
-        next = List.copyOf(next);
+        logPatterns = List.copyOf(logPatterns);
+        advice = List.copyOf(advice);
     }
 
     /** How much a failure explains. If several are found, the most severe one is taken as the cause. */
@@ -77,95 +77,95 @@ record Failure(
         List<String> steps(Evidence evidence);
     }
 
-    /** Builds a failure for the catalogue. {@link #avoid} is the last step. */
-    static final class Draft {
+    /** Builds a failure for the catalogue. {@link #warning} is the last step. */
+    static final class Builder {
         private final DiagnosisId id;
         private final Severity severity;
-        private final List<Pattern> logs = new ArrayList<>();
-        private final List<Advice> next = new ArrayList<>();
+        private final List<Pattern> logPatterns = new ArrayList<>();
+        private final List<Advice> nextStep = new ArrayList<>();
         private Kind kind = Kind.CAUSE;
         private List<Condition> exclusions = List.of();
         private boolean thenStart;
-        private List<Condition> needs = List.of(Evidence::notServing);
+        private List<Condition> preconditions = List.of(Evidence::notServing);
         private List<Condition> proof = List.of();
-        private String meaning = "";
-        private String why = "";
+        private String description = "";
+        private String explanation = "";
 
-        Draft(DiagnosisId id, Severity severity) {
+        Builder(DiagnosisId id, Severity severity) {
             this.id = id;
             this.severity = severity;
         }
 
         /** Regular expressions, each for a part of one line. */
-        Draft logs(String... lines) {
-            Stream.of(lines).map(Pattern::compile).forEach(logs::add);
+        Builder logPatterns(String... lines) {
+            Stream.of(lines).map(Pattern::compile).forEach(logPatterns::add);
             return this;
         }
 
         /** Replaces the default need, which is that the member is not healthy. */
-        Draft needs(Condition... conditions) {
-            needs = List.of(conditions);
+        Builder preconditions(Condition... conditions) {
+            preconditions = List.of(conditions);
             return this;
         }
 
-        Draft provenBy(Condition... conditions) {
+        Builder provenBy(Condition... conditions) {
             proof = List.of(conditions);
             return this;
         }
 
         /** The failure exists exactly if these conditions hold. A line of the log is only a trace of it. */
-        Draft exactlyIf(Condition... conditions) {
-            return needs(conditions).provenBy(conditions);
+        Builder definedBy(Condition... conditions) {
+            return preconditions(conditions).provenBy(conditions);
         }
 
-        Draft means(String sentence) {
-            meaning = sentence;
+        Builder describe(String text) {
+            description = text;
             return this;
         }
 
-        Draft because(String sentence) {
-            why = sentence;
+        Builder explain(String text) {
+            explanation = text;
             return this;
         }
 
-        Draft kind(Kind value) {
+        Builder kind(Kind value) {
             kind = value;
             return this;
         }
 
-        Draft unless(Condition... conditions) {
+        Builder unless(Condition... conditions) {
             exclusions = List.of(conditions);
             return this;
         }
 
-        Draft next(String step) {
-            return next(evidence -> List.of(step));
+        Builder nextStep(String step) {
+            return nextStep(evidence -> List.of(step));
         }
 
-        Draft next(Advice advice) {
-            next.add(advice);
+        Builder nextStep(Advice advice) {
+            nextStep.add(advice);
             return this;
         }
 
-        Draft thenStart() {
+        Builder thenStart() {
             thenStart = true;
             return this;
         }
 
-        Failure avoid(String sentence, RecoveryAdvice recovery) {
+        Failure warning(String text, RecoveryAdvice recovery) {
             return new Failure(
                     id,
                     severity,
                     recovery == RecoveryAdvice.RECOMMENDED ? Kind.DATA : kind,
-                    logs,
-                    needs,
+                    logPatterns,
+                    preconditions,
                     proof,
                     exclusions,
-                    meaning,
-                    why,
-                    next,
+                    description,
+                    explanation,
+                    nextStep,
                     thenStart,
-                    sentence,
+                    text,
                     recovery);
         }
     }

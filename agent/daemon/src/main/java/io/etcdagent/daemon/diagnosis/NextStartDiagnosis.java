@@ -14,36 +14,36 @@ import java.util.Set;
 /** Adds to a diagnosis, which is about the present, what the preflight finds about etcd's next start. */
 public final class NextStartDiagnosis {
 
-    private static final Set<Kind> ABOUT_DATA = Set.of(Kind.NO_DATA, Kind.NO_BACKEND, Kind.WRONG_DATA);
+    private static final Set<Kind> DATA_FINDINGS = Set.of(Kind.NO_DATA, Kind.NO_DATABASE, Kind.WRONG_DATA);
 
     private NextStartDiagnosis() {}
 
-    public static DiagnosisReport add(DiagnosisReport report, PreflightReport preflight) {
+    public static DiagnosisReport merge(DiagnosisReport report, PreflightReport preflight) {
         List<FindingView> findings = new ArrayList<>(report.findings());
-        List<String> unchecked = new ArrayList<>(report.skippedChecks());
+        List<String> skippedChecks = new ArrayList<>(report.skippedChecks());
         boolean dataDiagnosed =
                 findings.stream().anyMatch(finding -> finding.recovery() != RecoveryAdvice.NOT_RECOMMENDED);
         boolean exitQuoted = !report.healthy() && findings.stream().anyMatch(finding -> finding.evidence() != null);
         for (PreflightFinding finding : preflight.findings()) {
             switch (finding.severity()) {
-                case UNKNOWN -> unchecked.add(finding.message());
+                case UNKNOWN -> skippedChecks.add(finding.message());
                 // Any other advice ends in a start, which would be refused.
                 case HARMFUL -> {
                     // If etcd has said why it has no data, that advice is more specific, and ends in no start.
                     boolean explained = dataDiagnosed || (finding.kind() == Kind.NO_DATA && exitQuoted);
-                    if (!explained || !ABOUT_DATA.contains(finding.kind())) {
-                        findings.add(0, view(finding));
+                    if (!explained || !DATA_FINDINGS.contains(finding.kind())) {
+                        findings.add(0, toView(finding));
                     }
                 }
                 case FATAL -> {
-                    if (ABOUT_DATA.contains(finding.kind()) ? !dataDiagnosed : !exitQuoted) {
-                        findings.add(view(finding));
+                    if (DATA_FINDINGS.contains(finding.kind()) ? !dataDiagnosed : !exitQuoted) {
+                        findings.add(toView(finding));
                     }
                 }
                 // An ignored setting may be why etcd fails, but it is no fault in a healthy member.
                 case WARNING -> {
                     if (!report.healthy()) {
-                        findings.add(view(finding));
+                        findings.add(toView(finding));
                     }
                 }
                 case NOTE -> {}
@@ -58,12 +58,12 @@ public final class NextStartDiagnosis {
                 findings,
                 report.ruledOut(),
                 report.logTail(),
-                unchecked,
+                skippedChecks,
                 report.checkedAt());
     }
 
-    private static FindingView view(PreflightFinding finding) {
-        boolean aboutData = ABOUT_DATA.contains(finding.kind());
+    private static FindingView toView(PreflightFinding finding) {
+        boolean dataFinding = DATA_FINDINGS.contains(finding.kind());
         return new FindingView(
                 DiagnosisId.NEXT_START.wireName(),
                 finding.message(),
@@ -73,6 +73,6 @@ public final class NextStartDiagnosis {
                 finding.blocksRestart()
                         ? "Do not start or restart etcd, or reboot this host, before this is fixed."
                         : "Do not replace the member because of this.",
-                aboutData ? RecoveryAdvice.OPERATOR_DECISION : RecoveryAdvice.NOT_RECOMMENDED);
+                dataFinding ? RecoveryAdvice.OPERATOR_DECISION : RecoveryAdvice.NOT_RECOMMENDED);
     }
 }

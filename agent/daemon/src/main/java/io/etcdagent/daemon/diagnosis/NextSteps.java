@@ -35,7 +35,7 @@ final class NextSteps {
             return "Another cluster has taken the place of this one. To go back to this one, stop etcd on the hosts of the other, then run here: etcd-agentctl start. To join the other: "
                     + OtherClusters.joinCommand(evidence.node().unitName());
         }
-        if (!DiskEvidence.dataPresent(evidence).fails()) {
+        if (!DiskEvidence.dataPresent(evidence).unmet()) {
             // While the agent waits for the member after a start of its own, it retries, and refuses another start.
             boolean retrying = evidence.lastOperation()
                     .filter(operation -> operation.state() == OperationState.RUNNING
@@ -46,7 +46,7 @@ final class NextSteps {
                     ? "The agent then starts it by itself; see: etcd-agentctl status"
                     : "Then start it: etcd-agentctl start";
         }
-        return evidence.hasJoined().holds()
+        return evidence.hasJoined().met()
                 ? "Then check again: etcd-agentctl diagnose"
                 : "{data} holds no data. If this host was a member, replace it: " + RECOVER
                         + ". Only to create a new cluster: systemctl start --no-block {unit}";
@@ -96,8 +96,10 @@ final class NextSteps {
         long healthy = others.stream()
                 .filter(member -> !member.learner() && cluster.isHealthy(member))
                 .count();
-        boolean running =
-                evidence.check().unit().filter(unit -> unit.mainPid() != 0).isPresent();
+        boolean running = evidence.observation()
+                .unit()
+                .filter(unit -> unit.mainPid() != 0)
+                .isPresent();
         if (running && !isNeededForQuorum(evidence, list)) {
             steps.add("Stop etcd: {stop}");
         }
@@ -112,7 +114,7 @@ final class NextSteps {
                     + ".");
             if (others.stream().anyMatch(member -> !cluster.isServing(member))) {
                 steps.add("If the others can be started with their data, do that. On the hosts of "
-                        + unhealthyOthers(evidence) + ": etcd-agentctl diagnose");
+                        + unhealthyPeerLabels(evidence) + ": etcd-agentctl diagnose");
             }
             // A quorum serves, so the shortage comes from members that were rolled back. They would wait for each
             // other.
@@ -123,13 +125,13 @@ final class NextSteps {
         }
         others.stream()
                 .filter(member -> member.learner() || !member.started())
-                .filter(member -> !evidence.isAtOwnPeerUrl(member))
-                .forEach(member -> steps.add(clearJoining(cluster, member)));
-        if (Evidence.alarm("CORRUPT").outcome(evidence).holds()) {
+                .filter(member -> !evidence.hasLocalPeerUrl(member))
+                .forEach(member -> steps.add(resolveJoining(cluster, member)));
+        if (Evidence.alarm("CORRUPT").evaluate(evidence).met()) {
             steps.add("The CORRUPT alarm blocks the recovery. Compare the other members: {etcdctl} endpoint hashkv");
             steps.add("Only if all hashes are equal: {etcdctl} alarm disarm");
         }
-        if (Evidence.alarm("NOSPACE").outcome(evidence).holds()) {
+        if (Evidence.alarm("NOSPACE").evaluate(evidence).met()) {
             // The restart lock needs a lease, which etcd refuses, and clearing the alarm needs every listed member.
             evidence.localMember()
                     .ifPresent(local -> steps.add("The NOSPACE alarm blocks the recovery, and cannot be cleared while"
@@ -146,7 +148,7 @@ final class NextSteps {
         return serving.stream().anyMatch(evidence::isLocal) && serving.size() <= list.quorum();
     }
 
-    private static String clearJoining(ClusterView cluster, Member member) {
+    private static String resolveJoining(ClusterView cluster, Member member) {
         String id = member.id().hex();
         return cluster.isServing(member)
                 ? "Only one member can join at a time. Wait until " + member.label()
@@ -158,7 +160,7 @@ final class NextSteps {
     static List<String> resolveUnstarted(Evidence evidence) {
         return evidence.members().stream()
                 .filter(member -> !member.started())
-                .map(member -> evidence.isAtOwnPeerUrl(member)
+                .map(member -> evidence.hasLocalPeerUrl(member)
                         ? "Let this node join as member " + member.id().hex() + ": " + RECOVER + " --dry-run"
                         : "Start etcd at " + member.peerUrls() + ", or remove the member: {etcdctl} member remove "
                                 + member.id().hex())
@@ -172,10 +174,10 @@ final class NextSteps {
             return List.of(join.get());
         }
         List<String> steps = new ArrayList<>();
-        boolean othersSilent = evidence.members().stream()
+        boolean peerUnreachable = evidence.members().stream()
                 .anyMatch(member -> !evidence.isLocal(member)
                         && evidence.cluster().status(member.id()).isEmpty());
-        if (othersSilent) {
+        if (peerUnreachable) {
             steps.add("See whether the other members still have their data. On their hosts: etcd-agentctl diagnose");
         }
         if (evidence.members().size() != 1) {
@@ -201,8 +203,8 @@ final class NextSteps {
 
     /** For commands that need every member. */
     static List<String> repairOthersFirst(Evidence evidence) {
-        return evidence.otherMemberNotServing().holds()
-                ? List.of("First, on the hosts of " + unhealthyOthers(evidence) + ": etcd-agentctl diagnose")
+        return evidence.otherMemberNotServing().met()
+                ? List.of("First, on the hosts of " + unhealthyPeerLabels(evidence) + ": etcd-agentctl diagnose")
                 : List.of();
     }
 
@@ -214,15 +216,15 @@ final class NextSteps {
                     .remedy(evidence.node().unitName()));
         }
         if (evidence.localId().flatMap(evidence.cluster()::status).isPresent()) {
-            return List.of("This member is not the stray one. On the hosts of " + unhealthyOthers(evidence)
+            return List.of("This member is not the stray one. On the hosts of " + unhealthyPeerLabels(evidence)
                     + ": etcd-agentctl diagnose");
         }
-        return evidence.check().unit().filter(unit -> unit.mainPid() != 0).isPresent()
+        return evidence.observation().unit().filter(unit -> unit.mainPid() != 0).isPresent()
                 ? List.of("To see which cluster its data belongs to: {stop}; etcd-agentctl diagnose")
                 : List.of("See which cluster has a quorum. On the other members' hosts: etcd-agentctl health");
     }
 
-    private static String unhealthyOthers(Evidence evidence) {
+    private static String unhealthyPeerLabels(Evidence evidence) {
         String labels = evidence.members().stream()
                 .filter(member ->
                         !evidence.isLocal(member) && !evidence.cluster().isHealthy(member))
@@ -242,15 +244,15 @@ final class NextSteps {
                 .map(URI::toString)
                 .collect(Collectors.joining(","));
         return (endpoints.isEmpty() ? "" : "ETCDCTL_ENDPOINTS=" + endpoints + " ")
-                + variable("ETCDCTL_CACERT", evidence, LocalMember::ca)
-                + variable("ETCDCTL_CERT", evidence, LocalMember::certificate)
-                + variable("ETCDCTL_KEY", evidence, LocalMember::key)
+                + assignment("ETCDCTL_CACERT", evidence, LocalMember::ca)
+                + assignment("ETCDCTL_CERT", evidence, LocalMember::certificate)
+                + assignment("ETCDCTL_KEY", evidence, LocalMember::key)
                 + "etcdctl";
     }
 
-    private static String variable(
+    private static String assignment(
             String name, Evidence evidence, Function<LocalMember, Optional<SourcedValue<Path>>> file) {
-        return evidence.configured()
+        return evidence.localConfig()
                 .flatMap(file)
                 .map(path -> name + "=" + path.value() + " ")
                 .orElse("");

@@ -56,18 +56,18 @@ public record ConfigFile(
     /** @throws IOException if the file cannot be read or is not YAML; the message says why */
     static ConfigFile read(Path file) throws IOException {
         // If a key occurs twice, the last one counts, as in etcd.
-        LoadSettings loading = LoadSettings.builder()
+        LoadSettings loadSettings = LoadSettings.builder()
                 .setLabel(file.toString())
                 .setAllowDuplicateKeys(true)
                 .build();
         ConfigFile config = new ConfigFile(
                 file, Files.readString(file), new LinkedHashMap<>(), new ArrayList<>(), new ArrayList<>());
         try {
-            if (new Load(loading).loadFromString(config.text) instanceof Map<?, ?> content) {
+            if (new Load(loadSettings).loadFromString(config.text) instanceof Map<?, ?> content) {
                 // etcd matches keys regardless of case, and applies them in sorted order.
                 Map<String, Object> sorted = new TreeMap<>();
                 content.forEach((key, value) -> sorted.put(String.valueOf(key), value));
-                sorted.forEach((key, value) -> config.take(key.toLowerCase(Locale.ROOT), value));
+                sorted.forEach((key, value) -> config.addEntry(key.toLowerCase(Locale.ROOT), value));
             }
             return config;
         } catch (YamlEngineException e) {
@@ -76,12 +76,12 @@ public record ConfigFile(
         }
     }
 
-    private void take(String key, Object value) {
+    private void addEntry(String key, Object value) {
         String prefix = TLS_SECTIONS.get(key);
         if (prefix != null && value instanceof Map<?, ?> section) {
-            section.forEach((name, inner) -> {
+            section.forEach((name, sectionValue) -> {
                 if (TLS_KEY.matcher(String.valueOf(name)).matches()) {
-                    put(prefix + name, inner);
+                    put(prefix + name, sectionValue);
                 } else {
                     misplaced.add(key + "." + name);
                 }
@@ -113,17 +113,17 @@ public record ConfigFile(
      * @param removed the keys to remove, in lower case; etcd matches keys regardless of case
      * @param added a YAML mapping with the entries to add
      */
-    public String textWith(Set<String> removed, String added) {
+    public String rewrite(Set<String> removed, String added) {
         List<NodeTuple> entries = Stream.concat(
                         entries(text).stream()
                                 .filter(entry -> !(entry.getKeyNode() instanceof ScalarNode key
                                         && removed.contains(key.getValue().toLowerCase(Locale.ROOT)))),
                         entries(added).stream())
                 .toList();
-        DumpSettings dumping = DumpSettings.builder().setSplitLines(false).build();
+        DumpSettings dumpSettings = DumpSettings.builder().setSplitLines(false).build();
         Node root = new MappingNode(Tag.MAP, entries, FlowStyle.BLOCK);
-        return new Present(dumping)
-                .emitToString(new Serialize(dumping).serializeOne(root).iterator());
+        return new Present(dumpSettings)
+                .emitToString(new Serialize(dumpSettings).serializeOne(root).iterator());
     }
 
     private static List<NodeTuple> entries(String yaml) {

@@ -29,45 +29,48 @@ public final class ConfigWarnings {
      * Something that an operator should fix.
      *
      * @param blocking whether it keeps the agent from talking to its member
-     * @param what what is wrong, and what follows from it
+     * @param message what is wrong, and what follows from it
      * @param remedy what to do, with the command if there is one; may be empty
      */
-    public record Problem(boolean blocking, String what, String remedy) {
+    public record ConfigProblem(boolean blocking, String message, String remedy) {
 
-        public static Problem blocking(String what, String remedy) {
-            return new Problem(true, what, remedy);
+        public static ConfigProblem blocking(String message, String remedy) {
+            return new ConfigProblem(true, message, remedy);
         }
 
-        public static Problem warning(String what, String remedy) {
-            return new Problem(false, what, remedy);
+        public static ConfigProblem warning(String message, String remedy) {
+            return new ConfigProblem(false, message, remedy);
         }
 
         /** The problem and its remedy in one line. */
-        public String line() {
-            return remedy.isEmpty() ? what : what + ". " + remedy;
+        public String describe() {
+            return remedy.isEmpty() ? message : message + ". " + remedy;
         }
     }
 
     /**
      * What will change when etcd starts the next time.
      *
-     * @param next the command and environment of the next start
-     * @param then the settings of the next start
-     * @param now the settings of the running process; empty if etcd does not run
+     * @param nextCommand the command and environment of the next start
+     * @param nextSettings the settings of the next start
+     * @param runningSettings the settings of the running process; empty if etcd does not run
      */
-    static List<Problem> ofNextStart(String unit, EtcdCommand next, EtcdSettings then, Optional<EtcdSettings> now) {
-        List<Problem> problems = new ArrayList<>();
-        if (now.isEmpty() && !next.isEtcd()) {
-            problems.add(Problem.warning(
-                    "ExecStart of " + unit + " runs " + next.program() + ", so the agent cannot see etcd's flags",
+    static List<ConfigProblem> checkNextStart(
+            String unit, EtcdCommand nextCommand, EtcdSettings nextSettings, Optional<EtcdSettings> runningSettings) {
+        List<ConfigProblem> problems = new ArrayList<>();
+        if (runningSettings.isEmpty() && !nextCommand.isEtcd()) {
+            problems.add(ConfigProblem.warning(
+                    "ExecStart of " + unit + " runs " + nextCommand.program()
+                            + ", so the agent cannot see etcd's flags",
                     "Restart the agent once etcd is running, or set ETCD_AGENT_ENDPOINT and the TLS files in"
                             + " /etc/default/etcd-agent"));
         }
-        String changes = now.filter(any -> next.isEtcd())
-                .map(running -> changes(running, then))
+        String changes = runningSettings
+                .filter(ignored -> nextCommand.isEtcd())
+                .map(running -> describeChanges(running, nextSettings))
                 .orElse("");
         if (!changes.isEmpty()) {
-            problems.add(Problem.warning(
+            problems.add(ConfigProblem.warning(
                     unit + " will have different settings after its next start: " + changes,
                     "If that is intended, restart it with: etcd-agentctl restart; and the agent with: systemctl"
                             + " restart etcd-agent"));
@@ -76,26 +79,27 @@ public final class ConfigWarnings {
         return problems;
     }
 
-    private static String changes(EtcdSettings now, EtcdSettings then) {
-        return Stream.concat(now.names().stream(), then.names().stream())
+    private static String describeChanges(EtcdSettings runningSettings, EtcdSettings nextSettings) {
+        return Stream.concat(runningSettings.names().stream(), nextSettings.names().stream())
                 .distinct()
                 .sorted()
                 .filter(name -> !BOOTSTRAP_SETTING.matcher(name).matches())
-                .filter(name -> !value(now, name).equals(value(then, name)))
-                .map(name -> name + " is " + value(now, name) + " and will be " + value(then, name))
+                .filter(name -> !formatValue(runningSettings, name).equals(formatValue(nextSettings, name)))
+                .map(name -> name + " is " + formatValue(runningSettings, name) + " and will be "
+                        + formatValue(nextSettings, name))
                 .collect(Collectors.joining(", "));
     }
 
-    private static String value(EtcdSettings settings, String name) {
-        return settings.get(name).map(found -> "'" + found.value() + "'").orElse("unset");
+    private static String formatValue(EtcdSettings settings, String name) {
+        return settings.get(name).map(setting -> "'" + setting.value() + "'").orElse("unset");
     }
 
     /** What is wrong with the member's addresses and TLS settings, as far as this host alone can tell. */
-    static List<Problem> ofMember(String unit, LocalMember member) {
-        List<Problem> problems = new ArrayList<>();
+    static List<ConfigProblem> checkMember(String unit, LocalMember member) {
+        List<ConfigProblem> problems = new ArrayList<>();
         EtcdSettings settings = member.settings();
         if (member.endpoint().isEmpty()) {
-            problems.add(Problem.blocking(
+            problems.add(ConfigProblem.blocking(
                     unit + " does not listen for clients ("
                             + settings.urls("listen-client-urls").source() + ")",
                     "Set a client URL for it, such as http://127.0.0.1:2379"));
@@ -104,17 +108,17 @@ public final class ConfigWarnings {
                 && member.endpoint()
                         .filter(url -> url.value().getScheme().equals("https"))
                         .isPresent()) {
-            problems.add(Problem.blocking(
+            problems.add(ConfigProblem.blocking(
                     unit + " serves clients over TLS, but its settings name no CA to verify its certificate with",
                     "Set ETCD_AGENT_CACERT in /etc/default/etcd-agent to the file with the CA's certificate"));
         }
         SourcedValue<List<URI>> advertised = settings.urls("advertise-client-urls");
-        boolean onlyHere = !advertised.value().isEmpty()
-                && advertised.value().stream().allMatch(url -> loopback(url) || EtcdSettings.isWildcard(url));
-        boolean othersElsewhere = member.initialPeerUrls().stream()
-                .anyMatch(url -> !member.peerUrls().contains(url) && !loopback(url));
-        if (onlyHere && othersElsewhere) {
-            problems.add(Problem.warning(
+        boolean localOnly = !advertised.value().isEmpty()
+                && advertised.value().stream().allMatch(url -> isLoopback(url) || EtcdSettings.isWildcard(url));
+        boolean hasRemotePeers = member.initialPeerUrls().stream()
+                .anyMatch(url -> !member.peerUrls().contains(url) && !isLoopback(url));
+        if (localOnly && hasRemotePeers) {
+            problems.add(ConfigProblem.warning(
                     unit + " advertises only "
                             + advertised.value().stream().map(URI::toString).collect(Collectors.joining(", ")) + " ("
                             + advertised.source()
@@ -127,7 +131,7 @@ public final class ConfigWarnings {
     }
 
     /** Whether the URL names the loopback interface, so that every host reaches itself there. */
-    private static boolean loopback(URI url) {
+    private static boolean isLoopback(URI url) {
         return LOOPBACK.matcher(UrlHost.of(url)).matches();
     }
 
@@ -136,26 +140,28 @@ public final class ConfigWarnings {
      *
      * @param endpoint where the agent connects
      */
-    public static List<Problem> ofEtcdsCertificate(CertificateFile served, URI endpoint, Instant now) {
-        List<Problem> problems = new ArrayList<>(ofDates(served, now));
-        served.first()
-                .filter(facts -> endpoint.getScheme().equals("https") && !facts.covers(UrlHost.of(endpoint)))
-                .ifPresent(facts -> problems.add(Problem.blocking(
-                        "etcd's certificate " + served.file() + " is not valid for "
+    public static List<ConfigProblem> checkEtcdCertificate(CertificateFile certificate, URI endpoint, Instant now) {
+        List<ConfigProblem> problems = new ArrayList<>(checkValidity(certificate, now));
+        certificate
+                .first()
+                .filter(info -> endpoint.getScheme().equals("https") && !info.covers(UrlHost.of(endpoint)))
+                .ifPresent(info -> problems.add(ConfigProblem.blocking(
+                        "etcd's certificate " + certificate.file() + " is not valid for "
                                 + UrlHost.of(endpoint) + ", where the agent connects, but for "
-                                + (facts.hosts().isEmpty() ? "no host" : String.join(", ", facts.hosts())),
+                                + (info.hosts().isEmpty() ? "no host" : String.join(", ", info.hosts())),
                         "Issue it with that host in its subject alternative names, or set ETCD_AGENT_ENDPOINT in"
                                 + " /etc/default/etcd-agent to a URL of the member with one of those hosts")));
         return problems;
     }
 
     /** What is wrong with the certificate that the agent presents to etcd. */
-    public static List<Problem> ofAgentsCertificate(CertificateFile shown, Instant now) {
-        List<Problem> problems = new ArrayList<>(ofDates(shown, now));
-        shown.first()
-                .filter(facts -> !facts.clientAuthentication())
-                .ifPresent(facts -> problems.add(Problem.blocking(
-                        "The certificate " + shown.file()
+    public static List<ConfigProblem> checkAgentCertificate(CertificateFile certificate, Instant now) {
+        List<ConfigProblem> problems = new ArrayList<>(checkValidity(certificate, now));
+        certificate
+                .first()
+                .filter(info -> !info.clientAuthentication())
+                .ifPresent(info -> problems.add(ConfigProblem.blocking(
+                        "The certificate " + certificate.file()
                                 + ", which the agent presents to etcd, is not for clients (its extended key usage"
                                 + " lacks clientAuth), so etcd rejects it",
                         "Issue it with serverAuth and clientAuth, or set ETCD_AGENT_CERT and ETCD_AGENT_KEY in"
@@ -164,12 +170,13 @@ public final class ConfigWarnings {
     }
 
     /** What is wrong with the certificate that the agent presents to its own clients. */
-    public static List<Problem> ofListenersCertificate(CertificateFile shown, Instant now) {
-        List<Problem> problems = new ArrayList<>(ofDates(shown, now));
-        shown.first()
-                .filter(facts -> !facts.serverAuthentication())
-                .ifPresent(facts -> problems.add(Problem.blocking(
-                        "The certificate " + shown.file()
+    public static List<ConfigProblem> checkListenerCertificate(CertificateFile certificate, Instant now) {
+        List<ConfigProblem> problems = new ArrayList<>(checkValidity(certificate, now));
+        certificate
+                .first()
+                .filter(info -> !info.serverAuthentication())
+                .ifPresent(info -> problems.add(ConfigProblem.blocking(
+                        "The certificate " + certificate.file()
                                 + ", which the TLS listener presents, is not for servers (its extended key usage"
                                 + " lacks serverAuth), so clients reject it",
                         "Issue it with serverAuth, or set ETCD_AGENT_LISTEN_CERT and ETCD_AGENT_LISTEN_KEY in"
@@ -178,17 +185,17 @@ public final class ConfigWarnings {
     }
 
     /** Only certificates that are not valid now. The health checks warn before a certificate expires. */
-    private static List<Problem> ofDates(CertificateFile certificate, Instant now) {
-        List<Problem> problems = new ArrayList<>();
+    private static List<ConfigProblem> checkValidity(CertificateFile certificate, Instant now) {
+        List<ConfigProblem> problems = new ArrayList<>();
         String name = "The certificate " + certificate.file();
-        certificate.first().ifPresent(facts -> {
-            if (facts.notAfter().isBefore(now)) {
-                problems.add(Problem.blocking(
-                        name + " expired at " + facts.notAfter() + ", so connections with it are rejected",
+        certificate.first().ifPresent(info -> {
+            if (info.notAfter().isBefore(now)) {
+                problems.add(ConfigProblem.blocking(
+                        name + " expired at " + info.notAfter() + ", so connections with it are rejected",
                         "Renew it: etcd and the agent reload it without a restart"));
-            } else if (facts.notBefore().isAfter(now)) {
-                problems.add(Problem.blocking(
-                        name + " is not valid before " + facts.notBefore() + ", and this host's clock says " + now,
+            } else if (info.notBefore().isAfter(now)) {
+                problems.add(ConfigProblem.blocking(
+                        name + " is not valid before " + info.notBefore() + ", and this host's clock says " + now,
                         "Correct the clock if it is wrong, or issue a new certificate"));
             }
         });
@@ -199,18 +206,18 @@ public final class ConfigWarnings {
      * What is wrong with the CAs in a file. One valid CA is enough; expired ones beside it do no harm. A file that
      * cannot be read is reported where it is loaded.
      */
-    public static List<Problem> ofAuthorities(CertificateFile file, Instant now) {
+    public static List<ConfigProblem> checkAuthorities(CertificateFile file, Instant now) {
         List<CertificateFacts> authorities = file.certificates();
-        boolean usable =
-                authorities.stream().anyMatch(each -> !now.isBefore(each.notBefore()) && !now.isAfter(each.notAfter()));
+        boolean usable = authorities.stream()
+                .anyMatch(authority -> !now.isBefore(authority.notBefore()) && !now.isAfter(authority.notAfter()));
         return usable || authorities.isEmpty()
                 ? List.of()
-                : List.of(Problem.blocking(
+                : List.of(ConfigProblem.blocking(
                         "None of the certificates in the CA file " + file.file()
                                 + " is valid now, so no certificate can be verified with it: "
                                 + authorities.stream()
-                                        .map(each -> each.subject() + " is valid from " + each.notBefore() + " to "
-                                                + each.notAfter())
+                                        .map(authority -> authority.subject() + " is valid from "
+                                                + authority.notBefore() + " to " + authority.notAfter())
                                         .collect(Collectors.joining("; ")),
                         "Put the certificate of the current CA into it"));
     }

@@ -16,13 +16,13 @@ import java.util.regex.Pattern;
 /**
  * The command line and the environment that etcd is started with, by its unit or in a running process.
  *
- * @param words the program and its arguments, with all variables expanded
- * @param place where the command line comes from, for people: {@code in ExecStart of etcd.service}
+ * @param argv the program and its arguments, with all variables expanded
+ * @param origin where the command line comes from, for people: {@code in ExecStart of etcd.service}
  * @param environment each variable with where it was set
  * @param script whether the program is a script, whatever its name
  */
 public record EtcdCommand(
-        List<String> words, String place, Map<String, SourcedValue<String>> environment, boolean script) {
+        List<String> argv, String origin, Map<String, SourcedValue<String>> environment, boolean script) {
 
     /** With these commands etcd is not a member, but a proxy to members on other hosts (etcdmain/main.go). */
     private static final Set<String> PROXIES = Set.of("gateway", "grpc-proxy");
@@ -33,8 +33,8 @@ public record EtcdCommand(
      */
     private static final Pattern ETCD_PROGRAM = Pattern.compile("(?:.*/)?etcd(?:-?v?[0-9][0-9.]*)?");
 
-    private static final Pattern VARIABLE_IN_WORD = Pattern.compile("\\$(?:\\$|\\{([A-Za-z_][A-Za-z0-9_]*)\\})");
-    private static final Pattern PART_OF_VALUE = Pattern.compile("(?:'[^']*'|\"(?:[^\"\\\\]|\\\\.)*\"|[^\\s'\"])+");
+    private static final Pattern EMBEDDED_VARIABLE = Pattern.compile("\\$(?:\\$|\\{([A-Za-z_][A-Za-z0-9_]*)\\})");
+    private static final Pattern TOKEN = Pattern.compile("(?:'[^']*'|\"(?:[^\"\\\\]|\\\\.)*\"|[^\\s'\"])+");
 
     /** Programs that run the rest of their command line unchanged. */
     private static final Pattern LAUNCHER =
@@ -49,13 +49,13 @@ public record EtcdCommand(
     private static final Pattern LITERAL = Pattern.compile("(?:[\\w./:,=@+%-]|\"[\\w./:,=@+%\\[\\]-]*\")+");
 
     /** Parses assignments {@code NAME=VALUE}, and skips anything else. */
-    static Map<String, SourcedValue<String>> environment(List<String> assignments, String place) {
+    static Map<String, SourcedValue<String>> environment(List<String> assignments, String origin) {
         Map<String, SourcedValue<String>> variables = new LinkedHashMap<>();
         for (String assignment : assignments) {
-            int equals = assignment.indexOf('=');
-            if (equals > 0) {
-                String name = assignment.substring(0, equals);
-                variables.put(name, new SourcedValue<>(assignment.substring(equals + 1), name + " " + place));
+            int separator = assignment.indexOf('=');
+            if (separator > 0) {
+                String name = assignment.substring(0, separator);
+                variables.put(name, new SourcedValue<>(assignment.substring(separator + 1), name + " " + origin));
             }
         }
         return variables;
@@ -66,19 +66,18 @@ public record EtcdCommand(
      * becomes as many words as the value has, {@code ${NAME}} within a word becomes the value, and {@code $$} becomes a
      * dollar sign. Variables that are not set are empty.
      */
-    static List<String> expand(List<String> words, Map<String, SourcedValue<String>> environment) {
+    static List<String> expand(List<String> argv, Map<String, SourcedValue<String>> environment) {
         List<String> expanded = new ArrayList<>();
-        for (String word : words) {
-            if (word.startsWith("$") && !word.startsWith("${") && !word.startsWith("$$")) {
-                PART_OF_VALUE
-                        .matcher(value(environment, word.substring(1)))
+        for (String argument : argv) {
+            if (argument.startsWith("$") && !argument.startsWith("${") && !argument.startsWith("$$")) {
+                TOKEN.matcher(value(environment, argument.substring(1)))
                         .results()
-                        .forEach(piece -> expanded.add(piece.group().replaceAll("['\"]", "")));
+                        .forEach(token -> expanded.add(token.group().replaceAll("['\"]", "")));
             } else {
-                expanded.add(VARIABLE_IN_WORD
-                        .matcher(word)
-                        .replaceAll(found -> Matcher.quoteReplacement(
-                                found.group(1) == null ? "$" : value(environment, found.group(1)))));
+                expanded.add(EMBEDDED_VARIABLE
+                        .matcher(argument)
+                        .replaceAll(match -> Matcher.quoteReplacement(
+                                match.group(1) == null ? "$" : value(environment, match.group(1)))));
             }
         }
         return expanded;
@@ -94,18 +93,18 @@ public record EtcdCommand(
      * The command of etcd itself, if this one only passes it on, as {@code bash -c "GOMAXPROCS=$(nproc) /usr/bin/etcd"} or
      * {@code ionice -c2 /usr/bin/etcd} do. Anything that could change etcd's settings leaves this command as it is.
      */
-    EtcdCommand unwrapped() {
+    EtcdCommand unwrap() {
         if (!LAUNCHER.matcher(program()).matches()) {
             return this;
         }
-        List<String> rest =
-                words.stream().dropWhile(LAUNCHER_ARGUMENT.asMatchPredicate()).toList();
-        if (rest.isEmpty() || !rest.stream().allMatch(LITERAL.asMatchPredicate())) {
+        List<String> remaining =
+                argv.stream().dropWhile(LAUNCHER_ARGUMENT.asMatchPredicate()).toList();
+        if (remaining.isEmpty() || !remaining.stream().allMatch(LITERAL.asMatchPredicate())) {
             return this;
         }
         List<String> unquoted =
-                rest.stream().map(word -> word.replace("\"", "")).toList();
-        EtcdCommand inner = new EtcdCommand(unquoted, place, environment, isScript(Path.of(unquoted.get(0))));
+                remaining.stream().map(argument -> argument.replace("\"", "")).toList();
+        EtcdCommand inner = new EtcdCommand(unquoted, origin, environment, isScript(Path.of(unquoted.get(0))));
         return inner.isEtcd() ? inner : this;
     }
 
@@ -119,7 +118,7 @@ public record EtcdCommand(
     }
 
     public String program() {
-        return words.isEmpty() ? "nothing" : words.get(0);
+        return argv.isEmpty() ? "nothing" : argv.get(0);
     }
 
     /** Whether the program is etcd itself. A shell or a container tool that runs etcd has arguments of its own. */
@@ -128,14 +127,14 @@ public record EtcdCommand(
     }
 
     /** The command that makes etcd a proxy to members on other hosts; empty if this is a member, or not etcd. */
-    Optional<String> proxy() {
-        return words.stream().skip(1).findFirst().filter(first -> isEtcd() && PROXIES.contains(first));
+    Optional<String> proxyCommand() {
+        return argv.stream().skip(1).findFirst().filter(subcommand -> isEtcd() && PROXIES.contains(subcommand));
     }
 
     /** A variable, if it is not empty: etcd treats an empty variable as not set (pkg/flags/flag.go). */
     public Optional<SourcedValue<String>> variable(String name) {
         return Optional.ofNullable(environment.get(name))
-                .filter(found -> !found.value().isEmpty());
+                .filter(variable -> !variable.value().isEmpty());
     }
 
     /**
@@ -145,18 +144,18 @@ public record EtcdCommand(
      */
     public Map<String, String> flags() {
         Map<String, String> flags = new LinkedHashMap<>();
-        for (int i = 1; isEtcd() && i < words.size(); i++) {
-            String word = words.get(i);
-            if (!word.startsWith("-") || word.equals("-") || word.equals("--")) {
+        for (int i = 1; isEtcd() && i < argv.size(); i++) {
+            String argument = argv.get(i);
+            if (!argument.startsWith("-") || argument.equals("-") || argument.equals("--")) {
                 break;
             }
-            String flag = word.replaceFirst("^--?", "");
-            int equals = flag.indexOf('=');
-            if (equals >= 0) {
-                flags.put(flag.substring(0, equals), flag.substring(equals + 1));
-            } else if (i + 1 < words.size() && !words.get(i + 1).startsWith("-")) {
+            String flag = argument.replaceFirst("^--?", "");
+            int separator = flag.indexOf('=');
+            if (separator >= 0) {
+                flags.put(flag.substring(0, separator), flag.substring(separator + 1));
+            } else if (i + 1 < argv.size() && !argv.get(i + 1).startsWith("-")) {
                 // This is the flag's value and not a separate argument: etcd accepts no such arguments.
-                flags.put(flag, words.get(++i));
+                flags.put(flag, argv.get(++i));
             } else {
                 flags.put(flag, "true");
             }

@@ -1,6 +1,6 @@
 package io.etcdagent.daemon.discovery;
 
-import io.etcdagent.daemon.discovery.ConfigWarnings.Problem;
+import io.etcdagent.daemon.discovery.ConfigWarnings.ConfigProblem;
 import io.etcdagent.daemon.etcd.CertificateFile;
 import io.etcdagent.daemon.storage.ReadAccess;
 import io.etcdagent.daemon.unit.EnvironmentFile;
@@ -49,53 +49,53 @@ public final class EtcdDiscovery {
      * @param running whether etcd was running, so that its settings come from the process
      * @param problems what an operator should fix on this host
      */
-    public record Result(
-            Optional<LocalMember> member, Optional<String> unitUser, boolean running, List<Problem> problems) {
+    public record DiscoveryResult(
+            Optional<LocalMember> member, Optional<String> unitUser, boolean running, List<ConfigProblem> problems) {
 
         /** The result for a host about which nothing is known. */
-        public static Result nothing(List<Problem> problems) {
-            return new Result(Optional.empty(), Optional.empty(), false, problems);
+        public static DiscoveryResult unknown(List<ConfigProblem> problems) {
+            return new DiscoveryResult(Optional.empty(), Optional.empty(), false, problems);
         }
 
         /** Whether a later attempt may find out more, when etcd runs. */
-        public boolean provisional() {
+        public boolean isProvisional() {
             return !running && !problems.isEmpty();
         }
     }
 
     /** The member that a unit runs, or would run. */
-    public Result ofUnit(UnitName unit) {
+    public DiscoveryResult discover(UnitName unit) {
         ServiceDefinition service;
         try {
             service = ServiceDefinition.ask(systemctl, unit);
         } catch (SystemdException e) {
-            return nothing(String.valueOf(e.getMessage()), "");
+            return unknownMember(String.valueOf(e.getMessage()), "");
         }
         if (service.loadState().equals("masked")) {
-            return nothing(
+            return unknownMember(
                     unit + " is masked, so it cannot be started and its settings cannot be read",
                     "Unmask it with: systemctl unmask " + unit
                             + "; or set ETCD_AGENT_ENDPOINT in /etc/default/etcd-agent");
         }
         if (service.loadState().equals("not-found") || service.command().isEmpty()) {
-            return nothing(
+            return unknownMember(
                     "systemd has no unit " + unit + " that starts a program (" + service.loadState() + ")",
                     "Set ETCD_AGENT_UNIT in /etc/default/etcd-agent to the unit that runs etcd here ('systemctl"
                             + " list-units --all' shows all), then run: /usr/lib/etcd-agent/etcd-agent-adapt");
         }
-        List<Problem> problems = new ArrayList<>();
-        EtcdCommand next = command(service, Map.of(), problems, problems);
-        Optional<String> proxy = next.proxy();
+        List<ConfigProblem> problems = new ArrayList<>();
+        EtcdCommand nextCommand = buildCommand(service, Map.of(), problems, problems);
+        Optional<String> proxy = nextCommand.proxyCommand();
         if (proxy.isPresent()) {
-            return nothing(
+            return unknownMember(
                     unit + " runs etcd's " + proxy.get()
                             + ", not a member: this host has none, and what answers here belongs to another host",
                     "Run the agent only on hosts that have a member; here: systemctl disable --now etcd-agent");
         }
-        Optional<EtcdCommand> running = running(service, next, problems);
+        Optional<EtcdCommand> running = readRunningCommand(service, nextCommand, problems);
         Path directory = workingDirectory(service);
         String user = service.user().isEmpty() ? "root" : service.user();
-        return judge(unit.value(), next, running, directory, Optional.of(user), problems);
+        return evaluate(unit.value(), nextCommand, running, directory, Optional.of(user), problems);
     }
 
     /**
@@ -103,21 +103,22 @@ public final class EtcdDiscovery {
      *
      * @throws UnitException if systemd does not answer, or cannot start the unit
      */
-    public NextStart nextStartOfUnit(UnitName unit) throws UnitException {
+    public NextStart readNextStart(UnitName unit) throws UnitException {
         ServiceDefinition service = SystemdUnit.readDefinition(systemctl, unit);
         if (!service.loadState().equals("loaded") || service.command().isEmpty()) {
             throw new UnitException("systemd cannot start " + unit + " (" + service.loadState() + ")");
         }
-        List<Problem> errors = new ArrayList<>();
-        List<Problem> unreadable = new ArrayList<>();
-        EtcdCommand command = command(service, Map.of(), errors, unreadable).unwrapped();
-        Optional<EtcdCommand> process = running(service, command, new ArrayList<>());
-        if (process.isPresent() && String.join(" ", process.get().words()).equals(String.join(" ", command.words()))) {
+        List<ConfigProblem> errors = new ArrayList<>();
+        List<ConfigProblem> unreadable = new ArrayList<>();
+        EtcdCommand command =
+                buildCommand(service, Map.of(), errors, unreadable).unwrap();
+        Optional<EtcdCommand> process = readRunningCommand(service, command, new ArrayList<>());
+        if (process.isPresent() && String.join(" ", process.get().argv()).equals(String.join(" ", command.argv()))) {
             // systemctl prints arguments without quotes, so only the process shows which of them contain spaces.
-            command = new EtcdCommand(process.get().words(), command.place(), command.environment(), command.script());
+            command = new EtcdCommand(process.get().argv(), command.origin(), command.environment(), command.script());
         }
         Path directory = workingDirectory(service);
-        Optional<ConfigFile> file = configFile(unit.value(), command, directory, errors);
+        Optional<ConfigFile> file = readConfigFile(unit.value(), command, directory, errors);
         return new NextStart(
                 unit.value(),
                 command,
@@ -125,13 +126,13 @@ public final class EtcdDiscovery {
                 file,
                 process.map(running -> settings(unit.value(), running, directory, new ArrayList<>())),
                 launcher(service),
-                service.reloadNeeded() && !needsReloadOfEveryUnit(),
+                service.reloadNeeded() && !isReloadNeededGlobally(),
                 errors,
                 unreadable);
     }
 
     /** Newer versions of systemd report that for all units once any unit was enabled or disabled without a reload. */
-    private boolean needsReloadOfEveryUnit() throws UnitException {
+    private boolean isReloadNeededGlobally() throws UnitException {
         return SystemdUnit.readDefinition(systemctl, new UnitName("systemd-journald.service"))
                 .reloadNeeded();
     }
@@ -163,43 +164,44 @@ public final class EtcdDiscovery {
      *     content does not matter
      * @throws UnitException if systemd does not answer
      */
-    public Optional<String> joinObstacle(UnitName unit, Path file) throws UnitException {
+    public Optional<String> findJoinBlocker(UnitName unit, Path file) throws UnitException {
         ServiceDefinition service = SystemdUnit.readDefinition(systemctl, unit);
         if (!service.loadState().equals("loaded")) {
             return Optional.of("systemd cannot start " + unit + " (" + service.loadState() + "); 'systemctl status "
                     + unit + "' says why");
         }
-        List<Problem> unread = new ArrayList<>();
-        EtcdCommand next = command(service, Map.of(file, JoinCheck.SUPPOSED), unread, unread);
-        return JoinCheck.obstacle(service, file, next, unread);
+        List<ConfigProblem> readErrors = new ArrayList<>();
+        EtcdCommand nextCommand =
+                buildCommand(service, Map.of(file, JoinCheck.PLACEHOLDER_VARIABLES), readErrors, readErrors);
+        return JoinCheck.findBlocker(service, file, nextCommand, readErrors);
     }
 
-    private static Result nothing(String what, String remedy) {
-        return Result.nothing(List.of(Problem.blocking(what, remedy)));
+    private static DiscoveryResult unknownMember(String message, String remedy) {
+        return DiscoveryResult.unknown(List.of(ConfigProblem.blocking(message, remedy)));
     }
 
     /**
      * The command and environment with which the unit will start etcd the next time.
      *
-     * @param supposed content to assume for some of the unit's environment files, instead of reading them
+     * @param assumedContent content to assume for some of the unit's environment files, instead of reading them
      * @param missing receives the files without which systemd does not start the unit
      * @param problems receives the files that cannot be read
      */
-    private static EtcdCommand command(
+    private static EtcdCommand buildCommand(
             ServiceDefinition service,
-            Map<Path, Map<String, String>> supposed,
-            List<Problem> missing,
-            List<Problem> problems) {
+            Map<Path, Map<String, String>> assumedContent,
+            List<ConfigProblem> missing,
+            List<ConfigProblem> problems) {
         Map<String, SourcedValue<String>> environment =
                 EtcdCommand.environment(service.environment(), "in Environment= of " + service.unit());
         for (VariablesFile entry : service.environmentFiles()) {
-            for (Path file : files(entry, problems)) {
-                Map<String, String> content = supposed.get(file);
+            for (Path file : resolveFiles(entry, problems)) {
+                Map<String, String> content = assumedContent.get(file);
                 try {
-                    put(environment, file, content == null ? EnvironmentFile.read(file) : content);
+                    putVariables(environment, file, content == null ? EnvironmentFile.read(file) : content);
                 } catch (NoSuchFileException e) {
                     if (!entry.optional()) {
-                        missing.add(Problem.blocking(
+                        missing.add(ConfigProblem.blocking(
                                 file + ", which " + service.unit() + " needs (EnvironmentFile=), does not exist", ""));
                     }
                 } catch (IOException e) {
@@ -215,41 +217,41 @@ public final class EtcdDiscovery {
                         || service.unset()
                                 .contains(variable.getKey() + "="
                                         + variable.getValue().value()));
-        List<String> words = EtcdCommand.expand(service.command(), environment);
+        List<String> argv = EtcdCommand.expand(service.command(), environment);
         return new EtcdCommand(
-                words,
+                argv,
                 "in ExecStart of " + service.unit(),
                 environment,
-                !words.isEmpty() && EtcdCommand.isScript(Path.of(words.get(0))));
+                !argv.isEmpty() && EtcdCommand.isScript(Path.of(argv.get(0))));
     }
 
-    static void put(Map<String, SourcedValue<String>> environment, Path file, Map<String, String> content) {
+    static void putVariables(Map<String, SourcedValue<String>> environment, Path file, Map<String, String> content) {
         content.forEach((name, value) -> environment.put(name, new SourcedValue<>(value, name + " in " + file)));
     }
 
     /** The files of one EnvironmentFile= setting. A pattern stands for all files that match it, sorted by name. */
-    private static List<Path> files(VariablesFile entry, List<Problem> problems) {
+    private static List<Path> resolveFiles(VariablesFile entry, List<ConfigProblem> problems) {
         Path path = Path.of(entry.path());
         Path directory = path.getParent();
         if (!entry.path().matches(".*[*?\\[].*") || directory == null) {
             return List.of(path);
         }
-        List<Path> found = new ArrayList<>();
-        try (DirectoryStream<Path> fitting = Files.newDirectoryStream(directory, String.valueOf(path.getFileName()))) {
-            fitting.forEach(found::add);
+        List<Path> files = new ArrayList<>();
+        try (DirectoryStream<Path> matches = Files.newDirectoryStream(directory, String.valueOf(path.getFileName()))) {
+            matches.forEach(files::add);
         } catch (NoSuchFileException e) {
             return List.of();
         } catch (IOException e) {
             problems.add(unreadable("etcd", directory, e));
         }
-        return found.stream().sorted().toList();
+        return files.stream().sorted().toList();
     }
 
-    static Problem unreadable(String whose, Path file, IOException e) {
-        String why = e instanceof AccessDeniedException
+    static ConfigProblem unreadable(String owner, Path file, IOException e) {
+        String reason = e instanceof AccessDeniedException
                 ? ReadAccess.refused(file)
                 : e instanceof NoSuchFileException ? "it does not exist" : String.valueOf(e.getMessage());
-        return Problem.blocking(file + ", with the settings of " + whose + ", cannot be read: " + why, "");
+        return ConfigProblem.blocking(file + ", with the settings of " + owner + ", cannot be read: " + reason, "");
     }
 
     /**
@@ -257,72 +259,77 @@ public final class EtcdDiscovery {
      * everything except the content of a config file. So whatever else could not be read matters only for the next
      * start, and is no more than a warning.
      */
-    private Optional<EtcdCommand> running(ServiceDefinition service, EtcdCommand next, List<Problem> problems) {
-        String place = "of the running process of " + service.unit();
+    private Optional<EtcdCommand> readRunningCommand(
+            ServiceDefinition service, EtcdCommand nextCommand, List<ConfigProblem> problems) {
+        String origin = "of the running process of " + service.unit();
         // An agent that runs as another user sees the arguments, but not the environment (proc(5)).
-        Optional<Map<String, SourcedValue<String>>> environment =
-                words(service.mainPid(), "environ").map(assignments -> EtcdCommand.environment(assignments, place));
-        Optional<EtcdCommand> running = words(service.mainPid(), "cmdline")
-                .map(words -> new EtcdCommand(words, place, environment.orElse(next.environment()), false))
+        Optional<Map<String, SourcedValue<String>>> environment = readProcFile(service.mainPid(), "environ")
+                .map(assignments -> EtcdCommand.environment(assignments, origin));
+        Optional<EtcdCommand> running = readProcFile(service.mainPid(), "cmdline")
+                .map(argv -> new EtcdCommand(argv, origin, environment.orElse(nextCommand.environment()), false))
                 .filter(EtcdCommand::isEtcd);
         if (running.isPresent() && environment.isPresent()) {
-            problems.replaceAll(problem -> Problem.warning(problem.what(), problem.remedy()));
+            problems.replaceAll(problem -> ConfigProblem.warning(problem.message(), problem.remedy()));
         }
         return running;
     }
 
     /** The arguments or variables of a process; empty if there are none, or this user may not see them. */
-    private Optional<List<String>> words(long pid, String file) {
+    private Optional<List<String>> readProcFile(long pid, String file) {
         try {
             String text = Files.readString(proc.resolve(Long.toString(pid)).resolve(file), StandardCharsets.UTF_8);
             return Optional.of(Stream.of(text.split("\0", -1))
-                            .filter(word -> !word.isEmpty())
+                            .filter(entry -> !entry.isEmpty())
                             .toList())
-                    .filter(words -> !words.isEmpty());
+                    .filter(argv -> !argv.isEmpty());
         } catch (IOException e) {
             return Optional.empty();
         }
     }
 
-    static Result judge(
+    static DiscoveryResult evaluate(
             String unit,
-            EtcdCommand next,
+            EtcdCommand nextCommand,
             Optional<EtcdCommand> running,
             Path directory,
             Optional<String> user,
-            List<Problem> problems) {
-        EtcdSettings then = settings(unit, next, directory, problems);
-        Optional<EtcdSettings> now = running.map(
-                process -> settings(unit, process, directory, problems).withSourcesOf(then));
-        EtcdSettings inForce = now.orElse(then);
+            List<ConfigProblem> problems) {
+        EtcdSettings nextSettings = settings(unit, nextCommand, directory, problems);
+        Optional<EtcdSettings> runningSettings = running.map(
+                process -> settings(unit, process, directory, problems).withSources(nextSettings));
+        EtcdSettings effective = runningSettings.orElse(nextSettings);
         Map<Path, CertificateFile> certificates = new HashMap<>();
         Stream.of("cert-file", "client-cert-file")
-                .flatMap(name -> inForce.path(name).stream())
+                .flatMap(name -> effective.path(name).stream())
                 .map(SourcedValue::value)
                 .forEach(file -> certificates.put(file, CertificateFile.read(file)));
-        LocalMember member = LocalMember.of(inForce, running.orElse(next), certificates);
-        problems.addAll(ConfigWarnings.ofNextStart(unit, next, then, now));
-        problems.addAll(ConfigWarnings.ofMember(unit, member));
+        LocalMember member = LocalMember.of(effective, running.orElse(nextCommand), certificates);
+        problems.addAll(ConfigWarnings.checkNextStart(unit, nextCommand, nextSettings, runningSettings));
+        problems.addAll(ConfigWarnings.checkMember(unit, member));
         // The config file may have been read twice.
-        return new Result(
+        return new DiscoveryResult(
                 Optional.of(member),
                 user,
                 running.isPresent(),
                 problems.stream().distinct().toList());
     }
 
-    private static EtcdSettings settings(String unit, EtcdCommand command, Path directory, List<Problem> problems) {
-        return settings(command, directory, configFile(unit, command, directory, problems));
+    private static EtcdSettings settings(
+            String unit, EtcdCommand command, Path directory, List<ConfigProblem> problems) {
+        return settings(command, directory, readConfigFile(unit, command, directory, problems));
     }
 
     static EtcdSettings settings(EtcdCommand command, Path directory, Optional<ConfigFile> file) {
-        EtcdSettings given = EtcdSettings.of(command, directory);
-        return given.get("config-file")
-                .map(name -> given.replacedBy(file.map(ConfigFile::settings).orElse(Map.of()), "in " + name.value()))
-                .orElse(given);
+        EtcdSettings commandSettings = EtcdSettings.of(command, directory);
+        return commandSettings
+                .get("config-file")
+                .map(name -> commandSettings.replaceWith(
+                        file.map(ConfigFile::settings).orElse(Map.of()), "in " + name.value()))
+                .orElse(commandSettings);
     }
 
-    static Optional<ConfigFile> configFile(String unit, EtcdCommand command, Path directory, List<Problem> problems) {
+    static Optional<ConfigFile> readConfigFile(
+            String unit, EtcdCommand command, Path directory, List<ConfigProblem> problems) {
         Optional<Path> file =
                 EtcdSettings.of(command, directory).path("config-file").map(SourcedValue::value);
         try {

@@ -29,44 +29,44 @@ public final class EtcdSettings {
 
     private static final Set<String> WILDCARDS = Set.of("0.0.0.0", "[::]");
 
-    private final Map<String, SourcedValue<String>> set;
+    private final Map<String, SourcedValue<String>> values;
     private final Path workingDirectory;
 
     /**
      * The program that starts etcd with flags and variables that the agent cannot see; empty if etcd is started
      * directly.
      */
-    private final String hiddenBy;
+    private final String wrapper;
 
-    private EtcdSettings(Map<String, SourcedValue<String>> set, Path workingDirectory, String hiddenBy) {
-        this.set = Collections.unmodifiableMap(set);
+    private EtcdSettings(Map<String, SourcedValue<String>> values, Path workingDirectory, String wrapper) {
+        this.values = Collections.unmodifiableMap(values);
         this.workingDirectory = workingDirectory;
-        this.hiddenBy = hiddenBy;
+        this.wrapper = wrapper;
     }
 
     /**
      * Settings that all come from one place.
      *
-     * @param values by the names of the flags
-     * @param place for people, such as {@code in /etc/etcd.yml}
+     * @param content by the names of the flags
+     * @param origin for people, such as {@code in /etc/etcd.yml}
      * @param workingDirectory where etcd is started, and where relative paths begin
      */
-    public static EtcdSettings of(Map<String, String> values, String place, Path workingDirectory) {
-        return new EtcdSettings(Map.of(), workingDirectory, "").replacedBy(values, place);
+    public static EtcdSettings of(Map<String, String> content, String origin, Path workingDirectory) {
+        return new EtcdSettings(Map.of(), workingDirectory, "").replaceWith(content, origin);
     }
 
     /** Settings from flags and variables; a flag wins over its variable. */
     public static EtcdSettings of(EtcdCommand command, Path workingDirectory) {
-        Map<String, SourcedValue<String>> set = new LinkedHashMap<>();
+        Map<String, SourcedValue<String>> values = new LinkedHashMap<>();
         command.environment().forEach((variable, value) -> {
             if (variable.startsWith("ETCD_")) {
-                set.put(flag(variable), value);
+                values.put(flag(variable), value);
             }
         });
         command.flags()
-                .forEach(
-                        (flag, value) -> set.put(flag, new SourcedValue<>(value, "--" + flag + " " + command.place())));
-        return new EtcdSettings(set, workingDirectory, command.isEtcd() ? "" : command.program());
+                .forEach((flag, value) ->
+                        values.put(flag, new SourcedValue<>(value, "--" + flag + " " + command.origin())));
+        return new EtcdSettings(values, workingDirectory, command.isEtcd() ? "" : command.program());
     }
 
     /** The name of the flag that corresponds to a variable. */
@@ -79,30 +79,30 @@ public final class EtcdSettings {
      * ("other configuration command line flags and environment variables will be ignored if provided",
      * etcdmain/config.go).
      */
-    EtcdSettings replacedBy(Map<String, String> content, String place) {
-        Map<String, SourcedValue<String>> all = new LinkedHashMap<>();
-        content.forEach((name, value) -> all.put(name, new SourcedValue<>(value, name + " " + place)));
-        return new EtcdSettings(all, workingDirectory, hiddenBy);
+    EtcdSettings replaceWith(Map<String, String> content, String origin) {
+        Map<String, SourcedValue<String>> result = new LinkedHashMap<>();
+        content.forEach((name, value) -> result.put(name, new SourcedValue<>(value, name + " " + origin)));
+        return new EtcdSettings(result, workingDirectory, wrapper);
     }
 
     /**
      * These settings, but with the sources from the definition wherever both have the same value, because that is where
      * an operator changes them.
      */
-    EtcdSettings withSourcesOf(EtcdSettings definition) {
-        Map<String, SourcedValue<String>> all = new LinkedHashMap<>(set);
-        all.replaceAll((name, here) -> {
-            SourcedValue<String> there = definition.set.get(name);
-            return there != null && there.value().equals(here.value()) ? there : here;
+    EtcdSettings withSources(EtcdSettings definition) {
+        Map<String, SourcedValue<String>> result = new LinkedHashMap<>(values);
+        result.replaceAll((name, current) -> {
+            SourcedValue<String> defined = definition.values.get(name);
+            return defined != null && defined.value().equals(current.value()) ? defined : current;
         });
-        return new EtcdSettings(all, workingDirectory, hiddenBy);
+        return new EtcdSettings(result, workingDirectory, wrapper);
     }
 
     /** A setting, or etcd's default; empty if it is not set and has no default. */
     public Optional<SourcedValue<String>> get(String name) {
-        return Optional.ofNullable(set.get(name))
-                .filter(found -> !found.value().isEmpty())
-                .or(() -> Optional.ofNullable(DEFAULTS.get(name)).map(this::unset));
+        return Optional.ofNullable(values.get(name))
+                .filter(setting -> !setting.value().isEmpty())
+                .or(() -> Optional.ofNullable(DEFAULTS.get(name)).map(this::defaultValue));
     }
 
     /** The name of the variable that corresponds to a flag. */
@@ -112,7 +112,7 @@ public final class EtcdSettings {
 
     /** Whether a setting has a value other than by default. */
     public boolean isSet(String name) {
-        return set.containsKey(name) && !set.get(name).value().isEmpty();
+        return values.containsKey(name) && !values.get(name).value().isEmpty();
     }
 
     /** The directory of the write-ahead log. */
@@ -122,20 +122,20 @@ public final class EtcdSettings {
 
     /** The names of all settings that are set. */
     public Set<String> names() {
-        return set.keySet();
+        return values.keySet();
     }
 
-    private SourcedValue<String> unset(String value) {
-        return hiddenBy.isEmpty()
+    private SourcedValue<String> defaultValue(String value) {
+        return wrapper.isEmpty()
                 ? new SourcedValue<>(value, "etcd's default")
-                : new SourcedValue<>(value, hiddenBy + " may set it; etcd's default otherwise", false);
+                : new SourcedValue<>(value, wrapper + " may set it; etcd's default otherwise", false);
     }
 
     /** Whether a boolean setting is true. */
-    public boolean on(String name) {
+    public boolean isEnabled(String name) {
         return get(name)
-                .filter(found -> List.of("true", "1", "t", "y", "yes", "on")
-                        .contains(found.value().toLowerCase(Locale.ROOT)))
+                .filter(setting -> List.of("true", "1", "t", "y", "yes", "on")
+                        .contains(setting.value().toLowerCase(Locale.ROOT)))
                 .isPresent();
     }
 
@@ -146,15 +146,16 @@ public final class EtcdSettings {
 
     /** A file or directory; a relative path begins where etcd is started. */
     public Optional<SourcedValue<Path>> path(String name) {
-        return get(name).map(found -> found.map(workingDirectory::resolve));
+        return get(name).map(setting -> setting.map(workingDirectory::resolve));
     }
 
     /** The data directory; etcd derives it from the member's name if it is not set. */
     public SourcedValue<Path> dataDirectory() {
         return path("data-dir").orElseGet(() -> {
             SourcedValue<String> name = name();
-            String unset = name.value() + ".etcd";
-            return (hiddenBy.isEmpty() ? name.map(any -> unset) : unset(unset)).map(workingDirectory::resolve);
+            String defaultName = name.value() + ".etcd";
+            return (wrapper.isEmpty() ? name.map(ignored -> defaultName) : defaultValue(defaultName))
+                    .map(workingDirectory::resolve);
         });
     }
 
@@ -165,23 +166,23 @@ public final class EtcdSettings {
 
     /** A list of URLs with host and port. etcd also accepts the paths of Unix sockets, which are left out here. */
     public SourcedValue<List<URI>> urls(String name) {
-        return get(name).orElseGet(() -> unset("")).map(EtcdSettings::parseUrls);
+        return get(name).orElseGet(() -> defaultValue("")).map(EtcdSettings::parseUrls);
     }
 
     static List<URI> parseUrls(String list) {
         return Arrays.stream(list.split(",", -1))
                 .map(String::strip)
-                .map(EtcdSettings::url)
+                .map(EtcdSettings::parseUrl)
                 .flatMap(Optional::stream)
                 .toList();
     }
 
     /** Parses an http or https URL with host and port; empty if it is not one. */
-    public static Optional<URI> url(String text) {
+    public static Optional<URI> parseUrl(String text) {
         try {
             URI url = new URI(text.replaceFirst("/+$", ""));
-            boolean web = "http".equals(url.getScheme()) || "https".equals(url.getScheme());
-            return web && UrlHost.port(url) >= 0 ? Optional.of(url) : Optional.empty();
+            boolean http = "http".equals(url.getScheme()) || "https".equals(url.getScheme());
+            return http && UrlHost.port(url) >= 0 ? Optional.of(url) : Optional.empty();
         } catch (URISyntaxException e) {
             return Optional.empty();
         }

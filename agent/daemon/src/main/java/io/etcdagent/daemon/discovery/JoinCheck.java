@@ -1,6 +1,6 @@
 package io.etcdagent.daemon.discovery;
 
-import io.etcdagent.daemon.discovery.ConfigWarnings.Problem;
+import io.etcdagent.daemon.discovery.ConfigWarnings.ConfigProblem;
 import io.etcdagent.daemon.unit.JoinSettings;
 import io.etcdagent.systemd.ServiceDefinition;
 import java.nio.file.Path;
@@ -18,9 +18,9 @@ import java.util.stream.Stream;
 final class JoinCheck {
 
     /** The content to assume for the file. No member has such a name. */
-    static final Map<String, String> SUPPOSED = JoinSettings.variables("of-a-join=http://join.invalid:1");
+    static final Map<String, String> PLACEHOLDER_VARIABLES = JoinSettings.variables("of-a-join=http://join.invalid:1");
 
-    private static final String HARMLESS =
+    private static final String NO_SIDE_EFFECTS =
             " etcd ignores these settings once a member has data, so nothing else changes";
 
     private JoinCheck() {}
@@ -28,10 +28,11 @@ final class JoinCheck {
     /**
      * What prevents the join, and what to do about it, for operators; empty if nothing does.
      *
-     * @param next the command and environment of the next start, with {@link #SUPPOSED} in the file
-     * @param unread the settings of the unit that could not be read
+     * @param nextCommand the command and environment of the next start, with {@link #PLACEHOLDER_VARIABLES} in the file
+     * @param readErrors the settings of the unit that could not be read
      */
-    static Optional<String> obstacle(ServiceDefinition service, Path file, EtcdCommand next, List<Problem> unread) {
+    static Optional<String> findBlocker(
+            ServiceDefinition service, Path file, EtcdCommand nextCommand, List<ConfigProblem> readErrors) {
         String unit = service.unit().value();
         // systemd uses what it has read until somebody reloads it, and that may happen while the member joins.
         if (service.reloadNeeded()) {
@@ -44,15 +45,15 @@ final class JoinCheck {
                     + ", which tells etcd how to join: its drop-in etcd-agent.conf is missing or masked ('systemctl"
                     + " cat " + unit + "' shows all). Run as root: /usr/lib/etcd-agent/etcd-agent-adapt");
         }
-        if (!unread.isEmpty()) {
-            return Optional.of(unread.get(0).line() + ". It could set how etcd joins");
+        if (!readErrors.isEmpty()) {
+            return Optional.of(readErrors.get(0).describe() + ". It could set how etcd joins");
         }
-        if (!next.isEtcd()) {
-            return Optional.of("ExecStart of " + unit + " runs " + next.program()
+        if (!nextCommand.isEtcd()) {
+            return Optional.of("ExecStart of " + unit + " runs " + nextCommand.program()
                     + ", so the agent cannot see whether etcd gets the unit's variables. Let ExecStart run etcd"
                     + " itself, then: systemctl daemon-reload");
         }
-        EtcdSettings settings = EtcdSettings.of(next, Path.of("/"));
+        EtcdSettings settings = EtcdSettings.of(nextCommand, Path.of("/"));
         Optional<SourcedValue<String>> configFile = settings.get("config-file");
         if (configFile.isPresent()) {
             return Optional.of(unit + " takes all its settings from "
@@ -61,32 +62,32 @@ final class JoinCheck {
                     + " environment file (ETCD_NAME=…, in EnvironmentFile=), then: systemctl daemon-reload");
         }
         // etcd does not even start with both the flag and the variable (pkg/flags/flag.go).
-        String flags = SUPPOSED.keySet().stream()
+        String flags = PLACEHOLDER_VARIABLES.keySet().stream()
                 .map(EtcdSettings::flag)
-                .filter(next.flags()::containsKey)
+                .filter(nextCommand.flags()::containsKey)
                 .map(flag -> "--" + flag)
                 .collect(Collectors.joining(" and "));
         if (!flags.isEmpty()) {
             return Optional.of("ExecStart of " + unit + " has " + flags
                     + ", and etcd does not start if a variable sets the same. Remove that from the command line"
-                    + " (systemctl edit --full " + unit + "), or use variables instead (ETCD_…)." + HARMLESS);
+                    + " (systemctl edit --full " + unit + "), or use variables instead (ETCD_…)." + NO_SIDE_EFFECTS);
         }
-        List<String> others = new ArrayList<>();
-        SUPPOSED.forEach((name, value) -> {
-            Optional<SourcedValue<String>> found = next.variable(name);
-            if (!found.map(SourcedValue::value).orElse("").equals(value)) {
-                others.add(found.map(SourcedValue::source).orElse(name + " removed by UnsetEnvironment="));
+        List<String> conflicts = new ArrayList<>();
+        PLACEHOLDER_VARIABLES.forEach((name, value) -> {
+            Optional<SourcedValue<String>> setting = nextCommand.variable(name);
+            if (!setting.map(SourcedValue::value).orElse("").equals(value)) {
+                conflicts.add(setting.map(SourcedValue::source).orElse(name + " removed by UnsetEnvironment="));
             }
         });
-        if (!others.isEmpty()) {
-            return Optional.of(unit + " has " + String.join(" and ", others) + ", which comes after " + file
+        if (!conflicts.isEmpty()) {
+            return Optional.of(unit + " has " + String.join(" and ", conflicts) + ", which comes after " + file
                     + " and overrides it. Set that earlier, in the unit or in a drop-in whose name sorts before"
-                    + " etcd-agent.conf, then: systemctl daemon-reload." + HARMLESS);
+                    + " etcd-agent.conf, then: systemctl daemon-reload." + NO_SIDE_EFFECTS);
         }
         return Stream.of("discovery-endpoints", "discovery-token")
                 .flatMap(name -> settings.get(name).stream())
                 .findFirst()
-                .map(found -> unit + " finds its cluster by discovery (" + found.source()
+                .map(setting -> unit + " finds its cluster by discovery (" + setting.source()
                         + "), which etcd does not accept together with a list of members. Remove that setting, then:"
                         + " systemctl daemon-reload. etcd ignores it once a member has data");
     }

@@ -21,7 +21,7 @@ import java.util.stream.Stream;
  * @param ca the CAs to verify its certificate with; empty without TLS, or if none are known
  * @param certificate the client certificate to present to it; empty if it requires none
  * @param key the private key of that certificate
- * @param served the certificate that the member presents; empty without TLS
+ * @param serverCertificate the certificate that the member presents; empty without TLS
  */
 public record LocalMember(
         EtcdSettings settings,
@@ -29,7 +29,7 @@ public record LocalMember(
         Optional<SourcedValue<Path>> ca,
         Optional<SourcedValue<Path>> certificate,
         Optional<SourcedValue<Path>> key,
-        Optional<CertificateFile> served) {
+        Optional<CertificateFile> serverCertificate) {
 
     /** etcd's quota if none is set (DefaultQuotaBytes in server/etcdserver/quota.go). */
     private static final long DEFAULT_QUOTA = 2L << 30;
@@ -39,7 +39,7 @@ public record LocalMember(
 
     private static final List<String> LOOPBACKS = List.of("127.0.0.1", "localhost", "[::1]");
 
-    private record Pair(SourcedValue<Path> certificate, SourcedValue<Path> key) {}
+    private record KeyPairFiles(SourcedValue<Path> certificate, SourcedValue<Path> key) {}
 
     /**
      * Decides how the agent connects to the member. Makes no connection.
@@ -48,9 +48,9 @@ public record LocalMember(
      * @param certificates the certificates that etcd presents, by file
      */
     static LocalMember of(EtcdSettings settings, EtcdCommand command, Map<Path, CertificateFile> certificates) {
-        Optional<CertificateFile> served =
+        Optional<CertificateFile> serverCertificate =
                 settings.path("cert-file").flatMap(file -> Optional.ofNullable(certificates.get(file.value())));
-        Optional<SourcedValue<URI>> endpoint = endpoint(settings, served.flatMap(CertificateFile::first));
+        Optional<SourcedValue<URI>> endpoint = endpoint(settings, serverCertificate.flatMap(CertificateFile::first));
         boolean tls = Stream.of("listen-client-urls", "advertise-client-urls")
                 .flatMap(name -> settings.urls(name).value().stream())
                 .anyMatch(url -> url.getScheme().equals("https"));
@@ -60,8 +60,14 @@ public record LocalMember(
         }
         Optional<SourcedValue<Path>> ca = authority(settings, command);
         // Without a CA the agent cannot verify the member, and it presents its certificate only to verified members.
-        Optional<Pair> client = ca.flatMap(any -> clientCertificate(settings, command, certificates));
-        return new LocalMember(settings, endpoint, ca, client.map(Pair::certificate), client.map(Pair::key), served);
+        Optional<KeyPairFiles> client = ca.flatMap(ignored -> clientCertificate(settings, command, certificates));
+        return new LocalMember(
+                settings,
+                endpoint,
+                ca,
+                client.map(KeyPairFiles::certificate),
+                client.map(KeyPairFiles::key),
+                serverCertificate);
     }
 
     /**
@@ -71,31 +77,32 @@ public record LocalMember(
      * first URL for which the member's certificate is valid wins, or simply the first one if it is valid for none.
      */
     private static Optional<SourcedValue<URI>> endpoint(EtcdSettings settings, Optional<CertificateFacts> certificate) {
-        SourcedValue<List<URI>> listened = settings.urls("listen-client-urls");
+        SourcedValue<List<URI>> listenUrls = settings.urls("listen-client-urls");
         SourcedValue<List<URI>> advertised = settings.urls("advertise-client-urls");
         List<SourcedValue<URI>> candidates = Stream.of(
-                        each(advertised, listened.value()::contains),
-                        each(listened, url -> !EtcdSettings.isWildcard(url)),
-                        each(listened, EtcdSettings::isWildcard).flatMap(LocalMember::onLoopback),
-                        each(advertised, url -> !listened.value().isEmpty()))
+                        select(advertised, listenUrls.value()::contains),
+                        select(listenUrls, url -> !EtcdSettings.isWildcard(url)),
+                        select(listenUrls, EtcdSettings::isWildcard).flatMap(LocalMember::toLoopbackUrls),
+                        select(advertised, url -> !listenUrls.value().isEmpty()))
                 .flatMap(urls -> urls)
                 .toList();
         return candidates.stream()
                 .filter(url -> url.value().getScheme().equals("http")
                         || certificate
-                                .map(facts -> facts.covers(UrlHost.of(url.value())))
+                                .map(info -> info.covers(UrlHost.of(url.value())))
                                 .orElse(true))
                 .findFirst()
                 .or(() -> candidates.stream().findFirst());
     }
 
-    private static Stream<SourcedValue<URI>> each(SourcedValue<List<URI>> urls, Predicate<URI> wanted) {
-        return urls.value().stream().filter(wanted).map(url -> urls.map(all -> url));
+    private static Stream<SourcedValue<URI>> select(SourcedValue<List<URI>> urls, Predicate<URI> filter) {
+        return urls.value().stream().filter(filter).map(url -> urls.map(ignored -> url));
     }
 
-    private static Stream<SourcedValue<URI>> onLoopback(SourcedValue<URI> listened) {
+    private static Stream<SourcedValue<URI>> toLoopbackUrls(SourcedValue<URI> listenUrl) {
         return LOOPBACKS.stream()
-                .map(host -> listened.map(url -> URI.create(url.getScheme() + "://" + host + ":" + UrlHost.port(url))));
+                .map(host ->
+                        listenUrl.map(url -> URI.create(url.getScheme() + "://" + host + ":" + UrlHost.port(url))));
     }
 
     /**
@@ -107,9 +114,9 @@ public record LocalMember(
         return settings.path("trusted-ca-file")
                 .or(() -> file(settings, command.variable("ETCDCTL_CACERT")))
                 .or(() -> settings.get("auto-tls")
-                        .filter(found -> settings.on("auto-tls"))
-                        .map(found ->
-                                found.map(on -> settings.dataDirectory().value().resolve(AUTO_TLS_CERTIFICATE))))
+                        .filter(setting -> settings.isEnabled("auto-tls"))
+                        .map(setting -> setting.map(
+                                ignored -> settings.dataDirectory().value().resolve(AUTO_TLS_CERTIFICATE))))
                 .or(() -> settings.path("peer-trusted-ca-file"));
     }
 
@@ -118,12 +125,12 @@ public record LocalMember(
      * (client/pkg/transport/listener.go). It is the one that etcd connects to itself with; else etcd's server
      * certificate, if that may be used by clients; else that of etcdctl.
      */
-    private static Optional<Pair> clientCertificate(
+    private static Optional<KeyPairFiles> clientCertificate(
             EtcdSettings settings, EtcdCommand command, Map<Path, CertificateFile> certificates) {
-        if (settings.path("trusted-ca-file").isEmpty() && !settings.on("client-cert-auth")) {
+        if (settings.path("trusted-ca-file").isEmpty() && !settings.isEnabled("client-cert-auth")) {
             return Optional.empty();
         }
-        List<Pair> pairs = Stream.of(
+        List<KeyPairFiles> pairs = Stream.of(
                         pair(settings.path("client-cert-file"), settings.path("client-key-file")),
                         pair(settings.path("cert-file"), settings.path("key-file")),
                         pair(
@@ -141,12 +148,13 @@ public record LocalMember(
                 .or(() -> pairs.stream().findFirst());
     }
 
-    private static Optional<Pair> pair(Optional<SourcedValue<Path>> certificate, Optional<SourcedValue<Path>> key) {
-        return certificate.flatMap(first -> key.map(second -> new Pair(first, second)));
+    private static Optional<KeyPairFiles> pair(
+            Optional<SourcedValue<Path>> certificate, Optional<SourcedValue<Path>> key) {
+        return certificate.flatMap(certificateFile -> key.map(keyFile -> new KeyPairFiles(certificateFile, keyFile)));
     }
 
     private static Optional<SourcedValue<Path>> file(EtcdSettings settings, Optional<SourcedValue<String>> variable) {
-        return variable.map(found -> found.map(settings.workingDirectory()::resolve));
+        return variable.map(setting -> setting.map(settings.workingDirectory()::resolve));
     }
 
     /** The directory of the WAL, if it is set apart from the data directory. */
@@ -162,7 +170,7 @@ public record LocalMember(
     /** The peer URLs of all members, including this one, at the time when it founded or joined the cluster. */
     public List<URI> initialPeerUrls() {
         return settings.get("initial-cluster")
-                .map(found -> EtcdSettings.parseUrls(found.value().replaceAll("(^|,)[^=,]*=", "$1")))
+                .map(setting -> EtcdSettings.parseUrls(setting.value().replaceAll("(^|,)[^=,]*=", "$1")))
                 .orElse(List.of());
     }
 
@@ -172,7 +180,7 @@ public record LocalMember(
      *
      * @param local the client URL of this member
      */
-    public List<URI> othersAt(URI local) {
+    public List<URI> guessPeerClientUrls(URI local) {
         return initialPeerUrls().stream()
                 .filter(url -> !peerUrls().contains(url))
                 .map(url -> URI.create(local.getScheme() + "://"
@@ -184,10 +192,10 @@ public record LocalMember(
     /** The quota for the backend file, in bytes; empty if there is no limit, or if the setting is malformed. */
     public OptionalLong quotaBytes() {
         try {
-            long set = settings.get("quota-backend-bytes")
-                    .map(found -> Long.decode(found.value().strip()))
+            long quota = settings.get("quota-backend-bytes")
+                    .map(setting -> Long.decode(setting.value().strip()))
                     .orElse(0L);
-            return set < 0 ? OptionalLong.empty() : OptionalLong.of(set == 0 ? DEFAULT_QUOTA : set);
+            return quota < 0 ? OptionalLong.empty() : OptionalLong.of(quota == 0 ? DEFAULT_QUOTA : quota);
         } catch (NumberFormatException e) {
             return OptionalLong.empty();
         }
@@ -215,7 +223,7 @@ public record LocalMember(
     /** The member's log file, if it writes one. */
     public Optional<Path> logFile() {
         return settings.get("log-outputs").stream()
-                .flatMap(found -> Stream.of(found.value().split(",", -1)))
+                .flatMap(setting -> Stream.of(setting.value().split(",", -1)))
                 .map(String::strip)
                 .filter(output -> output.contains("/"))
                 .findFirst()
@@ -226,12 +234,12 @@ public record LocalMember(
      * Says, in a sentence, that the member that answers is not the configured one; empty if it is, or if it has not
      * started yet. etcd tells the other members its name at each start.
      */
-    public Optional<String> mismatch(Member answering) {
+    public Optional<String> describeNameMismatch(Member responder) {
         SourcedValue<String> name = settings.name();
-        return answering.name().isEmpty() || !name.certain() || answering.name().equals(name.value())
+        return responder.name().isEmpty() || !name.certain() || responder.name().equals(name.value())
                 ? Optional.empty()
                 : Optional.of("This node's member is named " + name.value() + " (" + name.source()
-                        + "), but " + answering.label()
+                        + "), but " + responder.label()
                         + " answers at its endpoint: the endpoint belongs to another member, or etcd was not restarted"
                         + " after it got this name; see: etcd-agent --check-config");
     }

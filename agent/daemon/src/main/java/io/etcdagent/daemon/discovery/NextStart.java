@@ -1,6 +1,6 @@
 package io.etcdagent.daemon.discovery;
 
-import io.etcdagent.daemon.discovery.ConfigWarnings.Problem;
+import io.etcdagent.daemon.discovery.ConfigWarnings.ConfigProblem;
 import java.util.List;
 import java.util.Optional;
 
@@ -24,8 +24,8 @@ public record NextStart(
         Optional<EtcdSettings> running,
         List<String> launcher,
         boolean reloadNeeded,
-        List<Problem> errors,
-        List<Problem> unreadable) {
+        List<ConfigProblem> errors,
+        List<ConfigProblem> unreadable) {
 
     /** Whether {@link #settings} are certainly all the settings that etcd will get. */
     public boolean isComplete() {

@@ -15,7 +15,7 @@ public record SourcedValue<T>(T value, String source, boolean certain) {
     }
 
     /** Another value that is derived from this one, with the same source. */
-    public <R> SourcedValue<R> map(Function<? super T, ? extends R> change) {
-        return new SourcedValue<>(change.apply(value), source, certain);
+    public <R> SourcedValue<R> map(Function<? super T, ? extends R> mapper) {
+        return new SourcedValue<>(mapper.apply(value), source, certain);
     }
 }

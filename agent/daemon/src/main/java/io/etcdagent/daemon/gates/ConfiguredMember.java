@@ -18,28 +18,28 @@ import java.util.stream.Collectors;
  * @param name etcd's {@code --name}
  * @param peerUrls etcd's {@code --initial-advertise-peer-urls}. etcd does not let two members have the same peer URL,
  *     so a URL shows which entry of the list is this node's
- * @param remembered the last id of the member that this agent knew; empty if the member has never answered
+ * @param lastKnownId the last id of the member that this agent knew; empty if the member has never answered
  */
-public record ConfiguredMember(String name, List<URI> peerUrls, Optional<MemberId> remembered) {
+public record ConfiguredMember(String name, List<URI> peerUrls, Optional<MemberId> lastKnownId) {
 
     /** What the member list says about this node. */
-    public sealed interface Listing {
+    public sealed interface Membership {
 
         /**
          * This is the node's entry. If that member is not started, it never joined: the entry is left from an earlier
          * attempt to add it.
          */
-        record Listed(Member member) implements Listing {}
+        record Listed(Member member) implements Membership {}
 
         /** This node was a member, but was removed from the list. */
-        record Removed(MemberId id) implements Listing {}
+        record Removed(MemberId id) implements Membership {}
 
         /**
          * It is unclear which entry is this node's.
          *
          * @param remedy what to do about it
          */
-        record Unclear(String why, String remedy) implements Listing {}
+        record Ambiguous(String reason, String remedy) implements Membership {}
 
         /** This node's entry, if it certainly has one. */
         default Optional<Member> entry() {
@@ -52,8 +52,8 @@ public record ConfiguredMember(String name, List<URI> peerUrls, Optional<MemberI
      * lost all memory of its member. No other node has this id. It shows the other agents who is recovering until etcd
      * gives the new member its own id.
      */
-    public ConfiguredMember withAnId(Optional<MemberList> list) {
-        if (remembered.isPresent()
+    public ConfiguredMember withFallbackId(Optional<MemberList> list) {
+        if (lastKnownId.isPresent()
                 || list.isEmpty()
                 || findIn(list.get()).entry().isPresent()) {
             return this;
@@ -63,12 +63,12 @@ public record ConfiguredMember(String name, List<URI> peerUrls, Optional<MemberI
     }
 
     /** Finds this node on a list. The URLs decide; the name and the remembered id must not contradict them. */
-    public Listing findIn(MemberList list) {
+    public Membership findIn(MemberList list) {
         List<Member> atOurUrls = list.members().stream()
                 .filter(member -> member.peerUrls().stream().anyMatch(peerUrls::contains))
                 .toList();
         if (atOurUrls.size() > 1) {
-            return new Listing.Unclear(
+            return new Membership.Ambiguous(
                     "the peer URLs of this node, " + urls() + ", belong to several members: "
                             + OtherMembers.labels(atOurUrls),
                     "Correct the peer URLs of the one that is wrong: etcdctl member update ID --peer-urls=URL");
@@ -78,32 +78,32 @@ public record ConfiguredMember(String name, List<URI> peerUrls, Optional<MemberI
         }
         Member entry = atOurUrls.get(0);
         if (entry.started() && !entry.name().equals(name)) {
-            return new Listing.Unclear(
+            return new Membership.Ambiguous(
                     "the peer URL of this node belongs to " + entry.label()
                             + ", but this node's etcd is configured with the name "
                             + name,
                     "Correct ETCD_NAME or ETCD_INITIAL_ADVERTISE_PEER_URLS of this node's etcd, see:"
                             + " etcd-agent --check-config");
         }
-        return new Listing.Listed(entry);
+        return new Membership.Listed(entry);
     }
 
-    private Listing withoutUrl(MemberList list) {
+    private Membership withoutUrl(MemberList list) {
         Optional<Member> elsewhere = list.members().stream()
                 .filter(member -> member.name().equals(name)
-                        || remembered.filter(member.id()::equals).isPresent())
+                        || lastKnownId.filter(member.id()::equals).isPresent())
                 .findFirst();
         if (elsewhere.isPresent()) {
             Member entry = elsewhere.get();
-            return new Listing.Unclear(
+            return new Membership.Ambiguous(
                     entry.label() + " is listed with the peer URLs " + entry.peerUrls()
                             + ", but this node's etcd is configured to advertise " + urls(),
                     "Make them agree: etcdctl member update " + entry.id().hex()
                             + " --peer-urls=URL, or correct ETCD_INITIAL_ADVERTISE_PEER_URLS of this node's etcd");
         }
-        return remembered
-                .<Listing>map(Listing.Removed::new)
-                .orElseGet(() -> new Listing.Unclear(
+        return lastKnownId
+                .<Membership>map(Membership.Removed::new)
+                .orElseGet(() -> new Membership.Ambiguous(
                         "no member has the peer URL of this node, " + urls()
                                 + ", and none ever had as far as this agent knows",
                         "If this node should be a member, add it: etcdctl member add " + name
@@ -116,14 +116,14 @@ public record ConfiguredMember(String name, List<URI> peerUrls, Optional<MemberI
      * certain. A member with this node's peer URL is never another one, whatever its name. Nor is one that was renamed
      * but not restarted since: the list still has its old name.
      */
-    public Optional<Member> otherThanLocal(ClusterView cluster) {
+    public Optional<Member> findMismatchedEntry(ClusterView cluster) {
         return cluster.localMember()
                 .filter(local -> local.peerUrls().stream().noneMatch(peerUrls::contains))
                 .flatMap(local -> cluster.members().stream()
                         .flatMap(list -> list.members().stream())
                         .filter(member -> member.name().equals(name))
                         .findFirst()
-                        .filter(own -> !own.id().equals(local.id())));
+                        .filter(entry -> !entry.id().equals(local.id())));
     }
 
     private String urls() {

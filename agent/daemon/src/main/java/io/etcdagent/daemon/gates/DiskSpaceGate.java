@@ -1,12 +1,12 @@
 package io.etcdagent.daemon.gates;
 
-import static io.etcdagent.daemon.gates.Gate.closed;
-import static io.etcdagent.daemon.gates.Gate.open;
+import static io.etcdagent.daemon.gates.Gate.fail;
+import static io.etcdagent.daemon.gates.Gate.pass;
 
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.etcd.MemberStatus;
-import io.etcdagent.daemon.gates.Gate.Finding;
+import io.etcdagent.daemon.gates.Gate.GateResult;
 import io.etcdagent.protocol.FileSize;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
@@ -27,37 +27,35 @@ public final class DiskSpaceGate {
      * Checks this node's member before {@code defragment}. A known shortage cannot be overridden; an operator may vouch
      * for a disk that the agent cannot inspect.
      */
-    public static GateView forLocalMember(ClusterView cluster, OptionalLong freeBytes, Set<GateId> overrides) {
+    public static GateView checkLocalMember(ClusterView cluster, OptionalLong freeBytes, Set<GateId> overrides) {
         Optional<MemberStatus> status = cluster.localId().flatMap(cluster::status);
         if (status.isEmpty()) {
-            return closed(
-                            "The local member does not report the size of its backend file.",
-                            "See: etcd-agentctl diagnose")
-                    .of(GateId.DISK_SPACE, true, overrides);
+            return fail("The local member does not report the size of its backend file.", "See: etcd-agentctl diagnose")
+                    .toView(GateId.DISK_SPACE, true, overrides);
         }
         String label = cluster.label(status.get().memberId());
         long required = status.get().spaceToDefragment();
         if (freeBytes.isEmpty()) {
             return unknown(label, required, "Check the file system of its data directory with df")
                     .retryWith(RetryOption.override(GateId.DISK_SPACE))
-                    .of(GateId.DISK_SPACE, false, overrides);
+                    .toView(GateId.DISK_SPACE, false, overrides);
         }
         return known(label, required, freeBytes.getAsLong(), "Free that much on its file system, or enlarge it")
-                .of(GateId.DISK_SPACE, true, overrides);
+                .toView(GateId.DISK_SPACE, true, overrides);
     }
 
     /**
      * Checks any member before it is defragmented under the alarm NOSPACE. The agent on its own host measures its disk
      * directly, so the remedy sends the operator there.
      */
-    public static GateView underAlarm(MemberObservation member, boolean isLocal, OptionalLong freeBytes) {
+    public static GateView checkForAlarmClearing(MemberObservation member, boolean isLocal, OptionalLong freeBytes) {
         String label = member.member().label();
         long required = member.status().orElseThrow().spaceToDefragment();
         String onItsHost = "On the host of " + member.member().name();
         String byHand =
                 "check df, then: etcdctl --endpoints " + member.endpoint().orElseThrow()
                         + " --command-timeout 1h defrag; then on any host with an agent: etcd-agentctl alarms clear";
-        Finding finding = freeBytes.isPresent()
+        GateResult finding = freeBytes.isPresent()
                 ? known(
                         label,
                         required,
@@ -70,19 +68,19 @@ public final class DiskSpaceGate {
                         onItsHost
                                 + (isLocal ? ", " : ", run: etcd-agentctl alarms clear. If it has no agent, ")
                                 + byHand);
-        return finding.of(GateId.DISK_SPACE, true, Set.of());
+        return finding.toView(GateId.DISK_SPACE, true, Set.of());
     }
 
-    private static Finding known(String label, long required, long free, String remedy) {
+    private static GateResult known(String label, long required, long free, String remedy) {
         String evidence = label + " needs " + FileSize.format(required) + " of disk space to defragment, and has "
                 + FileSize.format(free);
         return free >= required
-                ? open(evidence + ".")
-                : closed(evidence + ": " + FileSize.format(required - free) + " is missing.", remedy);
+                ? pass(evidence + ".")
+                : fail(evidence + ": " + FileSize.format(required - free) + " is missing.", remedy);
     }
 
-    private static Finding unknown(String label, long required, String remedy) {
-        return closed(
+    private static GateResult unknown(String label, long required, String remedy) {
+        return fail(
                 label + " needs " + FileSize.format(required)
                         + " of disk space to defragment, and no agent confirms that it has that much.",
                 remedy);

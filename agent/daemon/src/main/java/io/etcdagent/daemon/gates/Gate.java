@@ -16,7 +16,7 @@ import org.jspecify.annotations.Nullable;
  * @param hard whether no operator may override it
  * @param <S> the situation: all facts that the gate may use
  */
-public record Gate<S>(GateId id, boolean hard, Function<S, Finding> judge) {
+public record Gate<S>(GateId id, boolean hard, Function<S, GateResult> evaluator) {
 
     /** Gates that explain others: without the cluster nothing is known; a member down on purpose does not answer. */
     private static final List<GateId> EXPLAIN_OTHERS = List.of(GateId.CLUSTER_REACHABLE, GateId.NO_OTHER_DISRUPTION);
@@ -28,24 +28,24 @@ public record Gate<S>(GateId id, boolean hard, Function<S, Finding> judge) {
      * @param remedy what would open the gate, with a command to run; null if the gate is open
      * @param retry the option that gets the same command past the gate; null if there is none to suggest
      */
-    record Finding(
+    record GateResult(
             String evidence,
             @Nullable String remedy,
             @Nullable RetryOption retry,
             @Nullable GateId cause) {
 
         /** Has etcd-agentctl print the operator's command again, with this option added. */
-        Finding retryWith(RetryOption option) {
-            return new Finding(evidence, remedy, option, cause);
+        GateResult retryWith(RetryOption option) {
+            return new GateResult(evidence, remedy, option, cause);
         }
 
         /** Marks this failure as a consequence of the failure of another gate. */
-        Finding causedBy(GateId gate) {
-            return new Finding(evidence, remedy, retry, gate);
+        GateResult causedBy(GateId gate) {
+            return new GateResult(evidence, remedy, retry, gate);
         }
 
         /** The result for a gate, after the operator's overrides: a hard gate stays closed. */
-        GateView of(GateId gate, boolean hard, Set<GateId> overrides) {
+        GateView toView(GateId gate, boolean hard, Set<GateId> overrides) {
             boolean open = remedy == null;
             boolean overridden = !open && !hard && overrides.contains(gate);
             return new GateView(
@@ -60,26 +60,26 @@ public record Gate<S>(GateId id, boolean hard, Function<S, Finding> judge) {
         }
     }
 
-    static Finding open(String evidence) {
-        return new Finding(evidence, null, null, null);
+    static GateResult pass(String evidence) {
+        return new GateResult(evidence, null, null, null);
     }
 
-    static Finding closed(String evidence, String remedy) {
-        return new Finding(evidence, remedy, null, null);
+    static GateResult fail(String evidence, String remedy) {
+        return new GateResult(evidence, remedy, null, null);
     }
 
-    static <S> Gate<S> hard(GateId id, Function<S, Finding> judge) {
-        return new Gate<>(id, true, judge);
+    static <S> Gate<S> hard(GateId id, Function<S, GateResult> evaluator) {
+        return new Gate<>(id, true, evaluator);
     }
 
-    static <S> Gate<S> soft(GateId id, Function<S, Finding> judge) {
-        return new Gate<>(id, false, judge);
+    static <S> Gate<S> soft(GateId id, Function<S, GateResult> evaluator) {
+        return new Gate<>(id, false, evaluator);
     }
 
     /** Checks every gate, always in the same order. Soft gates in {@code overrides} count as open. */
     public static <S> List<GateView> check(List<Gate<S>> gates, S situation, Set<GateId> overrides) {
         return gates.stream()
-                .map(gate -> gate.judge().apply(situation).of(gate.id(), gate.hard(), overrides))
+                .map(gate -> gate.evaluator().apply(situation).toView(gate.id(), gate.hard(), overrides))
                 .toList();
     }
 
@@ -92,12 +92,12 @@ public record Gate<S>(GateId id, boolean hard, Function<S, Finding> judge) {
         return ids(gates.stream().filter(gate -> !gate.hard()).toList());
     }
 
-    public static List<GateView> closedAmong(List<GateView> found) {
+    public static List<GateView> failed(List<GateView> found) {
         return found.stream().filter(gate -> !gate.passed()).toList();
     }
 
     /** The gates that would be closed if no operator had overridden them. */
-    public static List<GateView> overriddenAmong(List<GateView> found) {
+    public static List<GateView> overridden(List<GateView> found) {
         return found.stream().filter(GateView::overridden).toList();
     }
 
@@ -107,7 +107,7 @@ public record Gate<S>(GateId id, boolean hard, Function<S, Finding> judge) {
     }
 
     /** The names, separated by commas. */
-    public static String joinedNames(List<GateView> found) {
+    public static String joinNames(List<GateView> found) {
         return found.stream().map(GateView::name).collect(Collectors.joining(", "));
     }
 
@@ -122,7 +122,7 @@ public record Gate<S>(GateId id, boolean hard, Function<S, Finding> judge) {
                 .findFirst()
                 .orElse(closed.get(0));
         // More text follows in the same sentence, so the full stop goes.
-        String why = first.name() + ": " + first.evidence().replaceFirst("\\.$", "");
-        return closed.size() == 1 ? why : joinedNames(closed) + " (" + why + ")";
+        String reason = first.name() + ": " + first.evidence().replaceFirst("\\.$", "");
+        return closed.size() == 1 ? reason : joinNames(closed) + " (" + reason + ")";
     }
 }

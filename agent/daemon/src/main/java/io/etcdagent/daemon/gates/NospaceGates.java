@@ -1,13 +1,13 @@
 package io.etcdagent.daemon.gates;
 
-import static io.etcdagent.daemon.gates.Gate.closed;
+import static io.etcdagent.daemon.gates.Gate.fail;
 import static io.etcdagent.daemon.gates.Gate.hard;
-import static io.etcdagent.daemon.gates.Gate.open;
+import static io.etcdagent.daemon.gates.Gate.pass;
 
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.etcd.Alarm;
 import io.etcdagent.daemon.etcd.Member;
-import io.etcdagent.daemon.gates.Gate.Finding;
+import io.etcdagent.daemon.gates.Gate.GateResult;
 import io.etcdagent.daemon.gates.StopGates.RecordState;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
@@ -23,13 +23,13 @@ import java.util.Set;
 public final class NospaceGates {
 
     /** In the order in which operators read them. */
-    public static final List<Gate<Situation>> GATES = List.of(
-            hard(GateId.CLUSTER_REACHABLE, now -> clusterReachable(now.cluster())),
-            hard(GateId.NO_SPACE_ALARM, now -> noSpaceAlarm(now.cluster())),
-            hard(GateId.NO_OTHER_ALARM, now -> noOtherAlarm(now.cluster())),
-            hard(GateId.ALL_MEMBERS_HEALTHY, now -> allMembersHealthy(now.cluster())),
-            hard(GateId.NO_OTHER_DISRUPTION, now -> StopGates.noOtherDisruption(now.record())),
-            hard(GateId.LOCK_FREE, now -> lockFree(now.lockQueue())));
+    public static final List<Gate<NospaceContext>> GATES = List.of(
+            hard(GateId.CLUSTER_REACHABLE, context -> clusterReachable(context.cluster())),
+            hard(GateId.NO_SPACE_ALARM, context -> noSpaceAlarm(context.cluster())),
+            hard(GateId.NO_OTHER_ALARM, context -> noOtherAlarm(context.cluster())),
+            hard(GateId.ALL_MEMBERS_HEALTHY, context -> allMembersHealthy(context.cluster())),
+            hard(GateId.NO_OTHER_DISRUPTION, context -> StopGates.noOtherDisruption(context.record())),
+            hard(GateId.LOCK_FREE, context -> lockFree(context.lockQueue())));
 
     private static final String LOOK_AT_HEALTH = "See: etcd-agentctl health";
 
@@ -42,11 +42,11 @@ public final class NospaceGates {
      * @param lockQueue the operations that hold the restart lock or wait for it, in words; empty if the queue could not
      *     be read
      */
-    public record Situation(ClusterView cluster, Optional<List<String>> lockQueue, RecordState record) {}
+    public record NospaceContext(ClusterView cluster, Optional<List<String>> lockQueue, RecordState record) {}
 
     /** Checks every gate, always in the same order; only the first one if the cluster is unknown. */
-    public static List<GateView> check(Situation now) {
-        return Gate.check(whyUnknown(now.cluster()).isEmpty() ? GATES : GATES.subList(0, 1), now, Set.of());
+    public static List<GateView> check(NospaceContext context) {
+        return Gate.check(whyUnknown(context.cluster()).isEmpty() ? GATES : GATES.subList(0, 1), context, Set.of());
     }
 
     private static Optional<String> whyUnknown(ClusterView cluster) {
@@ -54,27 +54,27 @@ public final class NospaceGates {
                 .or(() -> cluster.members().isEmpty() ? Optional.of("there is no member list") : Optional.empty());
     }
 
-    private static Finding clusterReachable(ClusterView cluster) {
+    private static GateResult clusterReachable(ClusterView cluster) {
         return whyUnknown(cluster)
-                .map(why ->
-                        closed("The alarms could not be read: " + why, "Restore the quorum first. " + LOOK_AT_HEALTH))
-                .orElseGet(() -> open("The cluster has a quorum, and its alarms could be read."));
+                .map(reason ->
+                        fail("The alarms could not be read: " + reason, "Restore the quorum first. " + LOOK_AT_HEALTH))
+                .orElseGet(() -> pass("The cluster has a quorum, and its alarms could be read."));
     }
 
-    private static Finding noSpaceAlarm(ClusterView cluster) {
+    private static GateResult noSpaceAlarm(ClusterView cluster) {
         return cluster.alarms().stream().anyMatch(NospaceGates::isNoSpace)
-                ? open("A NOSPACE alarm is active.")
-                : closed(
+                ? pass("A NOSPACE alarm is active.")
+                : fail(
                         "No NOSPACE alarm is active: etcd accepts writes.",
                         "There is nothing to clear. See: etcd-agentctl alarms");
     }
 
-    private static Finding noOtherAlarm(ClusterView cluster) {
+    private static GateResult noOtherAlarm(ClusterView cluster) {
         List<Alarm> others =
                 cluster.alarms().stream().filter(alarm -> !isNoSpace(alarm)).toList();
         return others.isEmpty()
-                ? open("No other alarm is active.")
-                : closed(
+                ? pass("No other alarm is active.")
+                : fail(
                         "Other active alarms: "
                                 + StopGates.joined(
                                         others,
@@ -89,7 +89,7 @@ public final class NospaceGates {
         return alarm.kind().equals("NOSPACE");
     }
 
-    private static Finding allMembersHealthy(ClusterView cluster) {
+    private static GateResult allMembersHealthy(ClusterView cluster) {
         List<String> unhealthy = new ArrayList<>();
         for (Member member : cluster.members().orElseThrow().members()) {
             cluster.unhealthyReason(member).ifPresent(unhealthy::add);
@@ -98,20 +98,20 @@ public final class NospaceGates {
             unhealthy.add("no quorum confirms the member list now");
         }
         return unhealthy.isEmpty()
-                ? open("Every member is healthy.")
-                : closed(
+                ? pass("Every member is healthy.")
+                : fail(
                         String.join("; ", unhealthy) + ".",
                         "A member does not answer while it is defragmented, so all others must. " + LOOK_AT_HEALTH);
     }
 
-    private static Finding lockFree(Optional<List<String>> queue) {
+    private static GateResult lockFree(Optional<List<String>> queue) {
         String remedy =
                 "Whoever waits for the lock would continue as soon as the alarm is cleared. See: etcd-agentctl lock";
         if (queue.isEmpty()) {
-            return closed("The queue for the restart lock could not be read.", remedy);
+            return fail("The queue for the restart lock could not be read.", remedy);
         }
         return queue.get().isEmpty()
-                ? open("Nobody holds the restart lock or waits for it.")
-                : closed("The restart lock is held or waited for: " + String.join("; ", queue.get()) + ".", remedy);
+                ? pass("Nobody holds the restart lock or waits for it.")
+                : fail("The restart lock is held or waited for: " + String.join("; ", queue.get()) + ".", remedy);
     }
 }

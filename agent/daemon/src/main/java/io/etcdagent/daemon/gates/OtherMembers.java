@@ -15,14 +15,14 @@ import java.util.stream.Collectors;
  * The member list, split into this node's member and all others, which keep the cluster going while this one is down.
  *
  * @param list the member list that {@code seen} is based on
- * @param own this node's entry in the list; empty once it has been removed
+ * @param local this node's entry in the list; empty once it has been removed
  */
-record OtherMembers(MemberList list, Optional<Member> own, ClusterView seen) {
+record OtherMembers(MemberList list, Optional<Member> local, ClusterView cluster) {
 
     /** All other members, including learners. */
     List<Member> all() {
         return list.members().stream()
-                .filter(member -> own.filter(member::equals).isEmpty())
+                .filter(member -> local.filter(member::equals).isEmpty())
                 .toList();
     }
 
@@ -32,13 +32,13 @@ record OtherMembers(MemberList list, Optional<Member> own, ClusterView seen) {
 
     /** The other voters that are healthy. */
     List<Member> healthyVoters() {
-        return voters().stream().filter(member -> seen.isHealthy(member)).toList();
+        return voters().stream().filter(member -> cluster.isHealthy(member)).toList();
     }
 
     /** The other voters that are not healthy, each with the reason. */
     List<String> unhealthyVoters() {
         return voters().stream()
-                .flatMap(member -> seen.unhealthyReason(member).stream())
+                .flatMap(member -> cluster.unhealthyReason(member).stream())
                 .toList();
     }
 
@@ -46,11 +46,11 @@ record OtherMembers(MemberList list, Optional<Member> own, ClusterView seen) {
      * Whether the healthy voters are a quorum without this member. Like etcd, this counts all voters on the list,
      * started or not, dead or alive. A list without any voter, which cannot exist, still needs one.
      */
-    boolean haveQuorum() {
+    boolean hasQuorum() {
         return healthyVoters().size() >= list.quorum();
     }
 
-    /** The numbers behind {@link #haveQuorum}, without a full stop. */
+    /** The numbers behind {@link #hasQuorum}, without a full stop. */
     String quorumCount() {
         List<Member> healthy = healthyVoters();
         return healthy.size() + " healthy without this member (" + (healthy.isEmpty() ? "none" : labels(healthy))
@@ -59,7 +59,7 @@ record OtherMembers(MemberList list, Optional<Member> own, ClusterView seen) {
 
     /** The status that a member returned, if any. */
     Optional<MemberStatus> status(Member member) {
-        return seen.status(member.id());
+        return cluster.status(member.id());
     }
 
     /** The leader that each answering member names; {@link MemberId#NONE} if it knows of none. */

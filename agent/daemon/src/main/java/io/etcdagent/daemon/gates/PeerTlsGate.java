@@ -1,7 +1,7 @@
 package io.etcdagent.daemon.gates;
 
-import static io.etcdagent.daemon.gates.Gate.closed;
-import static io.etcdagent.daemon.gates.Gate.open;
+import static io.etcdagent.daemon.gates.Gate.fail;
+import static io.etcdagent.daemon.gates.Gate.pass;
 
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.TlsAdvice;
@@ -22,8 +22,8 @@ public final class PeerTlsGate {
     public static GateView check(ClusterView cluster, String unit) {
         return TlsAdvice.forPeers(cluster)
                 .map(advice ->
-                        closed("This member could not rejoin after a restart. " + advice.cause(), advice.remedy(unit)))
-                .orElseGet(() -> open("No TLS handshake with a peer fails."))
-                .of(GateId.PEER_TLS, true, Set.of());
+                        fail("This member could not rejoin after a restart. " + advice.cause(), advice.remedy(unit)))
+                .orElseGet(() -> pass("No TLS handshake with a peer fails."))
+                .toView(GateId.PEER_TLS, true, Set.of());
     }
 }

@@ -1,8 +1,8 @@
 package io.etcdagent.daemon.gates;
 
-import static io.etcdagent.daemon.gates.Gate.closed;
+import static io.etcdagent.daemon.gates.Gate.fail;
 import static io.etcdagent.daemon.gates.Gate.hard;
-import static io.etcdagent.daemon.gates.Gate.open;
+import static io.etcdagent.daemon.gates.Gate.pass;
 import static io.etcdagent.daemon.gates.Gate.soft;
 
 import io.etcdagent.daemon.cluster.ClusterView;
@@ -11,7 +11,7 @@ import io.etcdagent.daemon.cluster.Liveness;
 import io.etcdagent.daemon.cluster.OtherClusters;
 import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberList;
-import io.etcdagent.daemon.gates.Gate.Finding;
+import io.etcdagent.daemon.gates.Gate.GateResult;
 import io.etcdagent.daemon.unit.ManualCommands;
 import io.etcdagent.daemon.unit.UnitState;
 import io.etcdagent.protocol.GateId;
@@ -28,15 +28,15 @@ import java.util.stream.Collectors;
 public final class RebuildGates {
 
     /** In the order in which operators read them. */
-    public static final List<Gate<Situation>> GATES = List.of(
-            hard(GateId.UNIT_KNOWN, now -> StopGates.unitKnown(now.observation(), now.manualCommands())),
+    public static final List<Gate<RebuildContext>> GATES = List.of(
+            hard(GateId.UNIT_KNOWN, context -> StopGates.unitKnown(context.observation(), context.manualCommands())),
             hard(GateId.NO_QUORUM, RebuildGates::noQuorum),
             soft(GateId.MEMBERS_LOST, RebuildGates::membersLost),
-            hard(GateId.DATA_SOURCE, now -> dataSource(now.source())),
-            soft(GateId.INTACT_DATA, now -> intactData(now.damage())),
+            hard(GateId.DATA_SOURCE, context -> dataSource(context.source())),
+            soft(GateId.INTACT_DATA, context -> intactData(context.corruption())),
             soft(GateId.WAL_APPLIED, RebuildGates::walApplied),
             soft(GateId.LATEST_DATA, RebuildGates::newestData),
-            hard(GateId.CONFIRMED, now -> confirmed(now.confirmation())));
+            hard(GateId.CONFIRMED, context -> confirmed(context.confirmation())));
 
     private RebuildGates() {}
 
@@ -45,9 +45,9 @@ public final class RebuildGates {
      *
      * @param otherClusters describes the other clusters that this node's peers serve
      * @param peers the other members; if there is no member list, those in etcd's settings
-     * @param damage what is wrong with the data; empty also if it has not been checked yet
+     * @param corruption what is wrong with the data; empty also if it has not been checked yet
      */
-    public record Situation(
+    public record RebuildContext(
             HealthObservation observation,
             Optional<String> otherClusters,
             List<Peer> peers,
@@ -55,7 +55,7 @@ public final class RebuildGates {
             DataSource source,
             Lag lag,
             WalState wal,
-            Optional<String> damage,
+            Optional<String> corruption,
             Confirmation confirmation,
             ManualCommands manualCommands) {
 
@@ -107,10 +107,10 @@ public final class RebuildGates {
      * @param description the file, and how far its data goes
      * @param index its consistent index
      * @param memberIds the members that it lists, in hexadecimal
-     * @param obstacle why it cannot be used, in a sentence; empty if it can
+     * @param error why it cannot be used, in a sentence; empty if it can
      */
     public record DataSource(
-            String description, long revision, long index, Set<String> memberIds, Optional<String> obstacle) {
+            String description, long revision, long index, Set<String> memberIds, Optional<String> error) {
 
         public static DataSource unreadable(String reason) {
             return new DataSource("no data", 0, 0, Set.of(), Optional.of(reason));
@@ -155,54 +155,58 @@ public final class RebuildGates {
     /**
      * The name with which the operator confirms the rebuild.
      *
-     * @param given empty if the request names no cluster, which only a dry run may do
+     * @param provided empty if the request names no cluster, which only a dry run may do
      */
-    public record Confirmation(String expected, Optional<String> given, boolean dryRun) {}
+    public record Confirmation(String expected, Optional<String> provided, boolean dryRun) {}
 
     /** Nobody serves this cluster any more, or one that was rebuilt from it, and too few voters run for a quorum. */
-    private static Finding noQuorum(Situation now) {
-        ClusterView cluster = now.observation().cluster();
+    private static GateResult noQuorum(RebuildContext context) {
+        ClusterView cluster = context.observation().cluster();
         if (cluster.clusterMismatch().isPresent()) {
-            return closed(
+            return fail(
                     cluster.clusterMismatch().get().describe(),
-                    cluster.clusterMismatch().get().remedy(now.manualCommands().unit()));
+                    cluster.clusterMismatch()
+                            .get()
+                            .remedy(context.manualCommands().unit()));
         }
-        if (now.otherClusters().isPresent()) {
-            return closed(
+        if (context.otherClusters().isPresent()) {
+            return fail(
                     "This node's peers serve another cluster: "
-                            + now.otherClusters().get() + ".",
+                            + context.otherClusters().get() + ".",
                     "If it has nothing to do with this node, remove its host from ETCD_INITIAL_CLUSTER and restart"
                             + " etcd-agent. If the cluster was rebuilt there, let this node join it: "
-                            + OtherClusters.joinCommand(now.manualCommands().unit()));
+                            + OtherClusters.joinCommand(context.manualCommands().unit()));
         }
-        List<Peer> running = now.peers(peer -> peer.liveness() == Liveness.ALIVE);
+        List<Peer> running = context.peers(peer -> peer.liveness() == Liveness.ALIVE);
         String stopFirst = "first stop etcd on " + (running.isEmpty() ? "this host" : labels(running))
                 + ", then repeat this command. To stop it: systemctl stop "
-                + now.manualCommands().unit();
+                + context.manualCommands().unit();
         List<Member> serving = cluster.servingVoters();
         if (!serving.isEmpty()) {
-            return closed(
+            return fail(
                     "The cluster has a quorum: " + OtherMembers.labels(serving) + " can read through it.",
                     "To replace only this member, use etcd-agentctl recover. To take the whole cluster back to a"
                             + " backup, " + stopFirst);
         }
-        long alive = running.stream().filter(Peer::voter).count() + (now.local().aliveVoter() ? 1 : 0);
-        if (alive >= now.quorum()) {
-            return closed(
-                    alive + " voters are running, and " + now.quorum() + " are a quorum. They may be serving clients,"
+        long alive =
+                running.stream().filter(Peer::voter).count() + (context.local().aliveVoter() ? 1 : 0);
+        if (alive >= context.quorum()) {
+            return fail(
+                    alive + " voters are running, and " + context.quorum()
+                            + " are a quorum. They may be serving clients,"
                             + " although this agent cannot read through them.",
                     "Find out why reads fail (certificates, login, slow disk) with etcd-agentctl diagnose. To rebuild"
                             + " anyway, " + stopFirst);
         }
-        return open("Running voters: " + alive + "; a quorum needs " + now.quorum() + ".");
+        return pass("Running voters: " + alive + "; a quorum needs " + context.quorum() + ".");
     }
 
     /**
      * Only an operator can know what became of an unreachable host, or what a quorum of the others did without this node.
      * That this node was running all the time proves nothing: it may have been cut off.
      */
-    private static Finding membersLost(Situation now) {
-        List<Peer> unreachable = now.peers(peer -> peer.voter() && peer.liveness() == Liveness.UNKNOWN);
+    private static GateResult membersLost(RebuildContext context) {
+        List<Peer> unreachable = context.peers(peer -> peer.voter() && peer.liveness() == Liveness.UNKNOWN);
         if (!unreachable.isEmpty()) {
             return overridable(
                     GateId.MEMBERS_LOST,
@@ -210,60 +214,62 @@ public final class RebuildGates {
                             + labels(unreachable) + ". They may be serving clients, or have newer data.",
                     "Bring them back if you can. If they are permanently lost and stay powered off");
         }
-        List<Peer> silent = now.peers(peer -> peer.voter() && peer.commitIndex().isEmpty());
-        if (silent.size() >= now.quorum()) {
+        List<Peer> silent =
+                context.peers(peer -> peer.voter() && peer.commitIndex().isEmpty());
+        if (silent.size() >= context.quorum()) {
             return overridable(
                     GateId.MEMBERS_LOST,
                     "Cannot determine whether " + labels(silent) + " accepted writes that this node has not received.",
                     "Start etcd on every host that still has its data. If their data is lost, or if you intend to go back to a backup");
         }
-        return open("The state of every other voter is known.");
+        return pass("The state of every other voter is known.");
     }
 
-    private static Finding dataSource(DataSource source) {
-        return source.obstacle()
-                .map(reason -> closed(
+    private static GateResult dataSource(DataSource source) {
+        return source.error()
+                .map(reason -> fail(
                         reason,
                         "To use a backup: etcd-agentctl backup list; etcd-agentctl rebuild --backup FILE. Or run"
                                 + " rebuild on another host"))
-                .orElseGet(() -> open("The new cluster gets the data of " + source.description() + "."));
+                .orElseGet(() -> pass("The new cluster gets the data of " + source.description() + "."));
     }
 
     /** If no better copy is left, a slightly damaged one is worth more than none. */
-    private static Finding intactData(Optional<String> damage) {
-        return damage.map(description -> overridable(
+    private static GateResult intactData(Optional<String> corruption) {
+        return corruption
+                .map(description -> overridable(
                         GateId.INTACT_DATA,
                         "The data is damaged: " + description + ".",
                         "Use another backup, or run rebuild on another host. If there is no better copy"))
-                .orElseGet(() -> open("No damage is known. The member's own data is checked once etcd is down."));
+                .orElseGet(() -> pass("No damage is known. The member's own data is checked once etcd is down."));
     }
 
-    private static Finding walApplied(Situation now) {
-        if (now.wal() instanceof WalState.Unreadable unreadable) {
+    private static GateResult walApplied(RebuildContext context) {
+        if (context.wal() instanceof WalState.Unreadable unreadable) {
             return overridable(
                     GateId.WAL_APPLIED,
                     "Cannot determine whether the WAL has writes that the database lacks: " + unreadable.reason() + ".",
                     "Run rebuild on another host. If there is no better copy");
         }
-        if (!(now.wal() instanceof WalState.Backlog backlog)) {
-            return open("The WAL is not used.");
+        if (!(context.wal() instanceof WalState.Backlog backlog)) {
+            return pass("The WAL is not used.");
         }
         if (backlog.committed() == 0) {
-            return open("The database has every committed write of the WAL."
+            return pass("The database has every committed write of the WAL."
                     + (backlog.uncommitted() == 0
                             ? ""
                             : " Later writes, not known to be committed, are dropped: " + backlog.uncommitted() + "."));
         }
         String evidence = "Committed writes in the WAL that the database lacks: " + backlog.committed() + ".";
-        String start = "systemctl start --no-block " + now.manualCommands().unit();
+        String start = "systemctl start --no-block " + context.manualCommands().unit();
         // No override is suggested before the start that makes it unnecessary has been tried.
-        boolean stopped = !now.local().aliveVoter()
-                && now.observation()
+        boolean stopped = !context.local().aliveVoter()
+                && context.observation()
                         .unit()
                         .filter(unit -> unit.activeState() == UnitState.ActiveState.INACTIVE)
                         .isPresent();
         return stopped
-                ? closed(evidence, "Start etcd once, so that it applies them, then repeat this command: " + start)
+                ? fail(evidence, "Start etcd once, so that it applies them, then repeat this command: " + start)
                 : overridable(
                         GateId.WAL_APPLIED,
                         evidence,
@@ -271,12 +277,12 @@ public final class RebuildGates {
                                 + " if the number stays the same");
     }
 
-    private static Finding newestData(Situation now) {
-        if (!now.source().isReadable()) {
-            return open("There is no data to compare; see data-source.");
+    private static GateResult newestData(RebuildContext context) {
+        if (!context.source().isReadable()) {
+            return pass("There is no data to compare; see data-source.");
         }
-        long revision = now.source().revision();
-        Lag lag = now.lag();
+        long revision = context.source().revision();
+        Lag lag = context.lag();
         List<String> findings = new ArrayList<>();
         if (lag.entries() > 0) {
             findings.add("At least " + lag.entries() + " committed entries would be lost: the cluster reached index "
@@ -285,14 +291,14 @@ public final class RebuildGates {
                             ? "ends at " + lag.sourceIndex().getAsLong()
                             : "is from another cluster, or from before a rebuild"));
         }
-        now.peers(peer -> peer.isAliveButSilent() || peer.revision().orElse(0) > revision)
+        context.peers(peer -> peer.isAliveButSilent() || peer.revision().orElse(0) > revision)
                 .forEach(peer -> findings.add(peer.describe()));
-        if (now.local().revision().orElse(0) > revision) {
+        if (context.local().revision().orElse(0) > revision) {
             findings.add("This node's own data has revision "
-                    + now.local().revision().getAsLong());
+                    + context.local().revision().getAsLong());
         }
         return findings.isEmpty()
-                ? open("No newer data is known.")
+                ? pass("No newer data is known.")
                 : overridable(
                         GateId.LATEST_DATA,
                         String.join(". ", findings) + ". This data has revision " + revision + ".",
@@ -300,23 +306,23 @@ public final class RebuildGates {
                                 + " is newest. To accept the loss");
     }
 
-    private static Finding confirmed(Confirmation confirmation) {
+    private static GateResult confirmed(Confirmation confirmation) {
         String expected = confirmation.expected();
-        if (confirmation.given().filter(expected::equals).isPresent()) {
-            return open("The request names this cluster, " + expected + ".");
+        if (confirmation.provided().filter(expected::equals).isPresent()) {
+            return pass("The request names this cluster, " + expected + ".");
         }
-        Finding finding = confirmation.dryRun() && confirmation.given().isEmpty()
-                ? open("The name that confirms a rebuild of this cluster is " + expected + ".")
-                : closed(
+        GateResult finding = confirmation.dryRun() && confirmation.provided().isEmpty()
+                ? pass("The name that confirms a rebuild of this cluster is " + expected + ".")
+                : fail(
                         "This cluster is " + expected + ", but the request names "
-                                + confirmation.given().orElse("none") + ".",
+                                + confirmation.provided().orElse("none") + ".",
                         "Make sure that you are on the right host, then repeat the command with --confirm " + expected);
         return finding.retryWith(new RetryOption("--confirm", expected));
     }
 
     /** @param advice ends with the condition under which an override is right */
-    private static Finding overridable(GateId gate, String evidence, String advice) {
-        return closed(evidence, advice + ", repeat the command with --override " + gate.wireName())
+    private static GateResult overridable(GateId gate, String evidence, String advice) {
+        return fail(evidence, advice + ", repeat the command with --override " + gate.wireName())
                 .retryWith(RetryOption.override(gate));
     }
 

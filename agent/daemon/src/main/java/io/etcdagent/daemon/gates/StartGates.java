@@ -1,7 +1,7 @@
 package io.etcdagent.daemon.gates;
 
-import static io.etcdagent.daemon.gates.Gate.closed;
-import static io.etcdagent.daemon.gates.Gate.open;
+import static io.etcdagent.daemon.gates.Gate.fail;
+import static io.etcdagent.daemon.gates.Gate.pass;
 
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
@@ -10,7 +10,7 @@ import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.MemberStatus;
-import io.etcdagent.daemon.gates.Gate.Finding;
+import io.etcdagent.daemon.gates.Gate.GateResult;
 import io.etcdagent.daemon.unit.ManualCommands;
 import io.etcdagent.daemon.unit.UnitState;
 import io.etcdagent.protocol.GateId;
@@ -37,10 +37,10 @@ public final class StartGates {
      * @param commitIndex 0 if it is not known
      * @param allowLearner whether the member may come back as a learner; a replacement must end as a voter
      */
-    public record Expectation(Set<MemberId> members, long commitIndex, boolean allowLearner) {
+    public record StartExpectation(Set<MemberId> members, long commitIndex, boolean allowLearner) {
 
         /** For a member that is new. */
-        public static final Expectation NEW_VOTER = new Expectation(Set.of(), 0, false);
+        public static final StartExpectation NEW_VOTER = new StartExpectation(Set.of(), 0, false);
     }
 
     private static final Set<GateId> OVERRIDABLE = Set.of(GateId.NO_ALARM, GateId.SETTLED);
@@ -48,7 +48,7 @@ public final class StartGates {
     private final ClusterId cluster;
     private final MemberId member;
     private final Optional<String> stoppedRun;
-    private final Expectation expectation;
+    private final StartExpectation expectation;
     private final Duration settle;
     private final Set<GateId> overrides;
     private final ManualCommands manualCommands;
@@ -71,7 +71,7 @@ public final class StartGates {
             ClusterId cluster,
             MemberId member,
             Optional<String> stoppedRun,
-            Expectation expectation,
+            StartExpectation expectation,
             Duration settle,
             Set<GateId> overrides,
             ManualCommands manualCommands,
@@ -93,27 +93,27 @@ public final class StartGates {
     /**
      * Checks every gate, always in the same order. Open gates are included.
      *
-     * @param now a fresh check of the unit and the members
+     * @param context a fresh check of the unit and the members
      */
-    public List<GateView> check(HealthObservation now) {
-        if (leaderCommit.isEmpty() && now.unit().filter(UnitState::isActive).isPresent()) {
-            leaderCommit = now.cluster().leaderCommitIndex();
+    public List<GateView> check(HealthObservation context) {
+        if (leaderCommit.isEmpty() && context.unit().filter(UnitState::isActive).isPresent()) {
+            leaderCommit = context.cluster().leaderCommitIndex();
         }
         List<GateView> results = new ArrayList<>();
-        results.add(result(GateId.UNIT_ACTIVE, unitActive(now)));
-        stoppedRun.ifPresent(stopped -> results.add(result(GateId.RESTARTED, restarted(stopped, now))));
-        results.add(result(GateId.SAME_MEMBER, sameMember(now.cluster())));
-        results.add(result(GateId.LOCAL_LINEARIZABLE_READ, linearizableRead(now.cluster())));
-        results.add(result(GateId.APPLIED_CAUGHT_UP, appliedCaughtUp(now.cluster())));
+        results.add(result(GateId.UNIT_ACTIVE, unitActive(context)));
+        stoppedRun.ifPresent(stopped -> results.add(result(GateId.RESTARTED, restarted(stopped, context))));
+        results.add(result(GateId.SAME_MEMBER, sameMember(context.cluster())));
+        results.add(result(GateId.LOCAL_LINEARIZABLE_READ, linearizableRead(context.cluster())));
+        results.add(result(GateId.APPLIED_CAUGHT_UP, appliedCaughtUp(context.cluster())));
         if (!expectation.members().isEmpty()) {
-            results.add(result(GateId.SAME_MEMBERS, sameMembers(now.cluster())));
+            results.add(result(GateId.SAME_MEMBERS, sameMembers(context.cluster())));
         }
         if (expectation.commitIndex() > 0) {
-            results.add(result(GateId.DATA_NOT_BEHIND, dataNotBehind(now.cluster())));
+            results.add(result(GateId.DATA_NOT_BEHIND, dataNotBehind(context.cluster())));
         }
         // NOSPACE concerns the whole cluster, and says nothing about this member. Waiting for its end would take
         // forever, because the alarm can only be cleared once no member is down on purpose.
-        results.add(result(GateId.NO_ALARM, StopGates.noAlarm(now.cluster(), Set.of("NOSPACE"))));
+        results.add(result(GateId.NO_ALARM, StopGates.noAlarm(context.cluster(), Set.of("NOSPACE"))));
         results.add(result(GateId.SETTLED, settled(results.stream().allMatch(GateView::passed))));
         return results;
     }
@@ -130,15 +130,15 @@ public final class StartGates {
     }
 
     /** A member that was started with force-new-cluster has the same IDs as before, and is alone. */
-    private Finding sameMembers(ClusterView cluster) {
+    private GateResult sameMembers(ClusterView cluster) {
         Set<MemberId> current = cluster.members().stream()
                 .flatMap(list -> list.members().stream())
                 .map(Member::id)
                 .collect(Collectors.toSet());
         if (expectation.members().equals(current)) {
-            return open("The cluster has " + current.size() + " members.");
+            return pass("The cluster has " + current.size() + " members.");
         }
-        return closed(
+        return fail(
                 "The members have changed from " + ids(expectation.members()) + " to " + ids(current) + ".",
                 "If nobody changed them, the cluster has split. On each host, run: etcd-agentctl diagnose");
     }
@@ -148,71 +148,71 @@ public final class StartGates {
     }
 
     /** Catching up with the leader proves nothing if the member is the leader, or if all members were set back. */
-    private Finding dataNotBehind(ClusterView cluster) {
+    private GateResult dataNotBehind(ClusterView cluster) {
         String remedy = "Run: etcd-agentctl diagnose";
         if (cluster.rolledBack().containsKey(member)) {
-            return closed(cluster.rolledBack().get(member) + ".", remedy);
+            return fail(cluster.rolledBack().get(member) + ".", remedy);
         }
         long applied =
                 cluster.status(member).map(MemberStatus::raftAppliedIndex).orElse(0L);
         String evidence = "Applied index " + applied + "; the commit index before the stop was "
                 + expectation.commitIndex() + ".";
-        return applied >= expectation.commitIndex() ? open(evidence) : closed(evidence, remedy);
+        return applied >= expectation.commitIndex() ? pass(evidence) : fail(evidence, remedy);
     }
 
-    private GateView result(GateId gate, Finding finding) {
-        return finding.of(gate, !OVERRIDABLE.contains(gate), overrides);
+    private GateView result(GateId gate, GateResult finding) {
+        return finding.toView(gate, !OVERRIDABLE.contains(gate), overrides);
     }
 
     /** The supervisor reports that etcd is active. With {@code Type=notify}, etcd has then joined its peers. */
-    private Finding unitActive(HealthObservation now) {
+    private GateResult unitActive(HealthObservation context) {
         String remedy = "See why: " + manualCommands.status() + "; " + manualCommands.log();
-        if (now.unit().isEmpty()) {
-            return closed(StopGates.unitUnread(now), remedy);
+        if (context.unit().isEmpty()) {
+            return fail(StopGates.unitUnread(context), remedy);
         }
-        UnitState unit = now.unit().get();
+        UnitState unit = context.unit().get();
         String history = unit.restartSummary().isEmpty() ? "." : "; " + unit.restartSummary() + ".";
         String state = "The etcd unit is " + unit.describe();
         return unit.isActive()
-                ? open(state + history)
-                : closed(state + ", result " + unit.result() + ", exit status " + unit.exitStatus() + history, remedy);
+                ? pass(state + history)
+                : fail(state + ", result " + unit.result() + ", exit status " + unit.exitStatus() + history, remedy);
     }
 
     /** etcd runs in another invocation than the one that was stopped, so the restart really happened. */
-    private Finding restarted(String stopped, HealthObservation now) {
+    private GateResult restarted(String stopped, HealthObservation context) {
         String remedy = "See what the unit did: " + manualCommands.status() + "; " + manualCommands.log();
-        Optional<String> run = now.unit().flatMap(UnitState::invocationId);
+        Optional<String> run = context.unit().flatMap(UnitState::invocationId);
         if (run.isEmpty()) {
-            return closed("The invocation ID of etcd is not known.", remedy);
+            return fail("The invocation ID of etcd is not known.", remedy);
         }
         return run.get().equals(stopped)
-                ? closed("etcd still runs in invocation " + stopped + ", which should have been stopped.", remedy)
-                : open("etcd runs in invocation " + run.get() + "; before the restart it was " + stopped + ".");
+                ? fail("etcd still runs in invocation " + stopped + ", which should have been stopped.", remedy)
+                : pass("etcd runs in invocation " + run.get() + "; before the restart it was " + stopped + ".");
     }
 
     /**
      * The member that came up is the one that went down, in the same cluster: etcd did not start with an empty data
      * directory, or with that of another member.
      */
-    private Finding sameMember(ClusterView seen) {
-        if (seen.clusterMismatch().isPresent()) {
+    private GateResult sameMember(ClusterView observation) {
+        if (observation.clusterMismatch().isPresent()) {
             return mismatch(inWords(
-                    seen.clusterMismatch().get().member(),
-                    seen.clusterMismatch().get().actualCluster()));
+                    observation.clusterMismatch().get().member(),
+                    observation.clusterMismatch().get().actualCluster()));
         }
-        if (seen.localId().filter(local -> !local.equals(member)).isPresent()) {
-            return mismatch("member " + seen.localId().get().hex());
+        if (observation.localId().filter(local -> !local.equals(member)).isPresent()) {
+            return mismatch("member " + observation.localId().get().hex());
         }
-        Optional<MemberStatus> status = seen.status(member);
-        if (seen.localId().isEmpty() || status.isEmpty()) {
-            return noAnswer(seen);
+        Optional<MemberStatus> status = observation.status(member);
+        if (observation.localId().isEmpty() || status.isEmpty()) {
+            return noAnswer(observation);
         }
         String found = inWords(status.get().memberId(), status.get().clusterId());
-        return found.equals(inWords(member, cluster)) ? open("It is " + found + ", as before.") : mismatch(found);
+        return found.equals(inWords(member, cluster)) ? pass("It is " + found + ", as before.") : mismatch(found);
     }
 
-    private Finding mismatch(String found) {
-        return closed(
+    private GateResult mismatch(String found) {
+        return fail(
                 "Expected " + inWords(member, cluster) + ", found " + found + ".",
                 "Compare the unit's data directory and initial cluster with the member list: "
                         + manualCommands.settings() + "; etcdctl member list -w table");
@@ -223,67 +223,68 @@ public final class StartGates {
     }
 
     /** The member serves linearizable reads, so it is connected to the quorum and takes part. A learner serves none; it is judged by its applied index. */
-    private Finding linearizableRead(ClusterView seen) {
-        Optional<MemberStatus> status = seen.status(member);
+    private GateResult linearizableRead(ClusterView observation) {
+        Optional<MemberStatus> status = observation.status(member);
         if (status.isEmpty()) {
-            return noAnswer(seen);
+            return noAnswer(observation);
         }
-        MemberObservation local = seen.observation(member).orElseThrow();
+        MemberObservation local = observation.observation(member).orElseThrow();
         String label = local.member().label();
         if (local.readFailure().isPresent()) {
-            return closed(
+            return fail(
                     "A linearizable read through " + label + " failed: "
                             + local.readFailure().get(),
                     whereToLook());
         }
         if (local.member().learner() || status.get().learner()) {
             return expectation.allowLearner() && !status.get().leader().isNone()
-                    ? open(label + " is a learner, and follows the leader.")
-                    : closed(label + " is a learner, which does not serve linearizable reads.", whereToLook());
+                    ? pass(label + " is a learner, and follows the leader.")
+                    : fail(label + " is a learner, which does not serve linearizable reads.", whereToLook());
         }
         return local.isHealthy()
-                ? open("A linearizable read through " + label + " succeeded.")
-                : closed(label + " has not joined the cluster yet.", whereToLook());
+                ? pass("A linearizable read through " + label + " succeeded.")
+                : fail(label + " has not joined the cluster yet.", whereToLook());
     }
 
     /** The member has applied everything that the leader had committed when it was first asked after the start. */
-    private Finding appliedCaughtUp(ClusterView seen) {
-        Optional<MemberStatus> status = seen.status(member);
+    private GateResult appliedCaughtUp(ClusterView observation) {
+        Optional<MemberStatus> status = observation.status(member);
         if (status.isEmpty()) {
-            return noAnswer(seen);
+            return noAnswer(observation);
         }
         // 0 means that the field was not sent: a working leader has committed something.
         long commit = leaderCommit.orElse(0L);
         if (commit <= 0) {
-            return closed(
+            return fail(
                     "No leader has reported its commit index since the start.",
                     "Wait for the election to end, then check again: " + StopGates.LOOK_AT_STATUS);
         }
         long applied = status.get().raftAppliedIndex();
         String evidence = "Applied " + applied + ", the leader had committed " + commit;
         return applied >= commit
-                ? open(evidence + ".")
-                : closed(
+                ? pass(evidence + ".")
+                : fail(
                         evidence + ": " + (commit - applied) + " to go.",
                         "Wait until it has caught up: " + StopGates.LOOK_AT_STATUS);
     }
 
     /** All other gates have stayed open without interruption for the requested time. */
-    private Finding settled(boolean othersOpen) {
-        long now = nanoClock.getAsLong();
-        wellSince = othersOpen ? wellSince.or(() -> Optional.of(now)) : Optional.empty();
-        Duration well = Duration.ofNanos(now - wellSince.orElse(now));
+    private GateResult settled(boolean othersOpen) {
+        long context = nanoClock.getAsLong();
+        wellSince = othersOpen ? wellSince.or(() -> Optional.of(context)) : Optional.empty();
+        Duration well = Duration.ofNanos(context - wellSince.orElse(context));
         String evidence =
                 "All other gates have been open for " + well.toMillis() + " ms of " + settle.toMillis() + " ms.";
         return well.compareTo(settle) >= 0
-                ? open(evidence)
-                : closed(evidence, "Wait, or see which gate keeps closing: etcd-agentctl operations");
+                ? pass(evidence)
+                : fail(evidence, "Wait, or see which gate keeps closing: etcd-agentctl operations");
     }
 
-    private Finding noAnswer(ClusterView seen) {
-        return closed(
+    private GateResult noAnswer(ClusterView observation) {
+        return fail(
                 "The local member " + member.hex() + " does not answer: "
-                        + seen.observation(member)
+                        + observation
+                                .observation(member)
                                 .map(local -> local.statusFailure().orElse("it has not joined yet"))
                                 .orElse("it is not on any known member list"),
                 whereToLook());

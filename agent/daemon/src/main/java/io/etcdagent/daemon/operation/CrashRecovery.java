@@ -498,7 +498,7 @@ final class CrashRecovery {
                 deps,
                 left.node(),
                 Optional.empty(),
-                left.running().map(MemberStart::expectation).orElse(new StartGates.Expectation(Set.of(), 0, true)),
+                left.running().map(MemberStart::expectation).orElse(new StartGates.StartExpectation(Set.of(), 0, true)),
                 Duration.ofMillis(left.running().map(JournalEntry::settleMillis).orElse(0L)),
                 GateId.findAll(left.running().map(JournalEntry::overrides).orElse(List.of())),
                 timer,

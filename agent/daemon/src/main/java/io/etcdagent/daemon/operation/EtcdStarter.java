@@ -25,7 +25,7 @@ record EtcdStarter(EtcdUnit unit, Supplier<PreflightReport> preflight, Journal j
             if (worst.severity() == Severity.UNKNOWN) {
                 throw new UnitException(worst.message());
             }
-            throw new HarmfulStartException(NextStartGate.beforeStart(report));
+            throw new HarmfulStartException(NextStartGate.checkStart(report));
         }
         unit.start();
     }

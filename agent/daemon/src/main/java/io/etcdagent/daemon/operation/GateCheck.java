@@ -123,15 +123,15 @@ public record GateCheck(Dependencies deps) {
     private List<GateView> withNextStart(OperationRequest request, List<GateView> others) {
         List<GateView> gates = new ArrayList<>(others);
         if (request.kind() == OperationKind.RESTART || request.kind() == OperationKind.REBOOT_LOCK) {
-            gates.add(NextStartGate.beforeRestart(deps.preflight().get()));
+            gates.add(NextStartGate.checkRestart(deps.preflight().get()));
         }
         return gates;
     }
 
     /** The gates that fail now, to refuse a request before it becomes an operation. That checks next-start itself. */
     List<GateView> failing(OperationRequest request) {
-        List<GateView> failed = Gate.closedAmong(withoutLock(request));
-        return failed.isEmpty() ? failed : Gate.closedAmong(withNextStart(request, failed));
+        List<GateView> failed = Gate.failed(withoutLock(request));
+        return failed.isEmpty() ? failed : Gate.failed(withNextStart(request, failed));
     }
 
     private List<GateView> withoutLock(OperationRequest request) {
@@ -168,7 +168,7 @@ public record GateCheck(Dependencies deps) {
         RecordState recordState = record(disruption -> disruption.operation().equals(run.id())
                 || (recovers && run.node().owns(disruption)));
         if (recordWritten) {
-            recordState = recordState.onceWrittenBy(run.id());
+            recordState = recordState.expectWrittenBy(run.id());
         }
         if (recovers) {
             return recoverGates(run.request(), seen, lockState, recordState, run.failureCause(() -> cause(seen)));
@@ -191,8 +191,8 @@ public record GateCheck(Dependencies deps) {
         HealthObservation observation =
                 new HealthObservation(rebuilt, local.unit(), local.unitFailure(), local.observedAt());
         if (local.unit().filter(unit -> !unit.isDown()).isPresent()) {
-            return List.of(
-                    RecoverGates.stillInOldCluster(deps.unit().manualCommands().unit()));
+            return List.of(RecoverGates.failStillInOldCluster(
+                    deps.unit().manualCommands().unit()));
         }
         return recoverGates(request, observation, new LockState.Free(), new RecordState.None(), cause);
     }
@@ -200,7 +200,7 @@ public record GateCheck(Dependencies deps) {
     /** Checks the gates for an operation that clears NOSPACE. */
     List<GateView> beforeClearingNospace(ClusterView cluster) {
         boolean readable = !cluster.servingVoters().isEmpty();
-        return NospaceGates.check(new NospaceGates.Situation(
+        return NospaceGates.check(new NospaceGates.NospaceContext(
                 cluster,
                 readable ? lockQueue() : Optional.empty(),
                 readable ? record(disruption -> false) : new RecordState.Unknown(NO_QUORUM)));
@@ -214,7 +214,7 @@ public record GateCheck(Dependencies deps) {
             Optional<MemberId> expected) {
         List<GateView> gates = new ArrayList<>(Gate.check(
                 StopGates.GATES,
-                new StopGates.Situation(
+                new StopGates.StopContext(
                         seen,
                         lockState,
                         recordState,
@@ -226,7 +226,7 @@ public record GateCheck(Dependencies deps) {
         if (request.kind() == OperationKind.RESTART || request.kind() == OperationKind.REBOOT_LOCK) {
             gates.add(PeerTlsGate.check(seen.cluster(), deps.unit().name()));
         } else if (request.kind() == OperationKind.DEFRAGMENT) {
-            gates.add(DiskSpaceGate.forLocalMember(
+            gates.add(DiskSpaceGate.checkLocalMember(
                     seen.cluster(), deps.repairs().storage().localFree().get(), overrides(request)));
         }
         return gates;
@@ -245,7 +245,7 @@ public record GateCheck(Dependencies deps) {
                 seen.cluster().statuses().mapToLong(MemberStatus::dbSize).max().orElse(0);
         List<GateView> gates = new ArrayList<>(Gate.check(
                 RecoverGates.GATES,
-                new RecoverGates.Situation(
+                new RecoverGates.RecoverContext(
                         seen,
                         lockState,
                         recordState,
@@ -255,7 +255,7 @@ public record GateCheck(Dependencies deps) {
                         cause,
                         deps.unit().manualCommands()),
                 overrides(request)));
-        gates.add(NextStartGate.beforeReplacement(deps.preflight().get(), OperationKind.RECOVER));
+        gates.add(NextStartGate.checkReplacement(deps.preflight().get(), OperationKind.RECOVER));
         return gates;
     }
 
@@ -302,8 +302,8 @@ public record GateCheck(Dependencies deps) {
                 return new RecordState.None();
             }
             return own.test(standing.get())
-                    ? new RecordState.Own(standing.get().operation())
-                    : new RecordState.Other(standing.get().describe());
+                    ? new RecordState.Owned(standing.get().operation())
+                    : new RecordState.OwnedByOther(standing.get().describe());
         } catch (CoordinationException e) {
             return new RecordState.Unknown(e.getMessage());
         }

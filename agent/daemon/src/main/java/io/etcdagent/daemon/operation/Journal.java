@@ -46,7 +46,7 @@ public interface Journal {
             return report;
         }
         // The new data has new IDs. A rebuilt cluster has no other member, and may come from a backup of any version.
-        return report.without(
+        return report.excluding(
                 last.get().kind() == OperationKind.REBUILD
                         ? Set.of(Kind.WRONG_DATA, Kind.VERSION_SKEW)
                         : Set.of(Kind.WRONG_DATA));

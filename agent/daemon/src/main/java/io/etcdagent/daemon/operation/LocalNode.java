@@ -20,7 +20,7 @@ public record LocalNode(ClusterId cluster, MemberId member, String memberName, S
     public static Optional<LocalNode> answering(
             Optional<ConfiguredMember> configured, ClusterView cluster, String host) {
         Optional<ConfiguredMember> elsewhere =
-                configured.filter(member -> member.otherThanLocal(cluster).isPresent());
+                configured.filter(member -> member.findMismatchedEntry(cluster).isPresent());
         Optional<Member> own = elsewhere.isPresent()
                 ? cluster.members().flatMap(list -> elsewhere.get().findIn(list).entry())
                 : cluster.localMember();
@@ -50,7 +50,7 @@ public record LocalNode(ClusterId cluster, MemberId member, String memberName, S
         Optional<Member> entry = configured.findIn(list).entry();
         return entry.filter(Member::started)
                 .map(Member::id)
-                .or(configured::remembered)
+                .or(configured::lastKnownId)
                 .or(() -> entry.map(Member::id));
     }
 

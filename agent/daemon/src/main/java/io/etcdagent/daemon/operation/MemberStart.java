@@ -81,7 +81,7 @@ final class MemberStart {
             Dependencies deps,
             LocalNode node,
             Optional<String> stoppedRun,
-            StartGates.Expectation expectation,
+            StartGates.StartExpectation expectation,
             Duration settle,
             Set<GateId> overrides,
             RescueTimerRenewal timer,
@@ -114,15 +114,15 @@ final class MemberStart {
                 run.events());
     }
 
-    static StartGates.Expectation expectation(JournalEntry entry) {
+    static StartGates.StartExpectation expectation(JournalEntry entry) {
         ReplacementPlan plan = entry.replacement();
         if (plan != null && plan.staysLearner()) {
-            return new StartGates.Expectation(Set.of(), 0, true);
+            return new StartGates.StartExpectation(Set.of(), 0, true);
         }
         JournalEntry.Baseline baseline = entry.baselineOrNone();
         return entry.kind().makesNewMember()
-                ? StartGates.Expectation.NEW_VOTER
-                : new StartGates.Expectation(
+                ? StartGates.StartExpectation.NEW_VOTER
+                : new StartGates.StartExpectation(
                         baseline.members().stream().map(MemberId::parse).collect(Collectors.toSet()),
                         baseline.commitIndex(),
                         true);
@@ -160,7 +160,7 @@ final class MemberStart {
             return OperationResult.unfinished(
                             Notice.of(
                                     prefix + label + " was" + started + ", but is not healthy ("
-                                            + Gate.joinedNames(failed) + "). "
+                                            + Gate.joinNames(failed) + "). "
                                             + cause(deps, failed)
                                             + " The agent keeps starting etcd, and no other member is stopped meanwhile. To work on it by hand: systemctl stop etcd-agent etcd-agent-rescue.timer"))
                     .withGates(failed);
@@ -298,7 +298,7 @@ final class MemberStart {
         while (true) {
             beforeEachLook.run();
             HealthObservation observation = deps.freshLook().get();
-            List<GateView> closed = Gate.closedAmong(gates.check(observation));
+            List<GateView> closed = Gate.failed(gates.check(observation));
             boolean settles = Gate.isOnly(GateId.SETTLED, closed);
             boolean mismatch = StartGates.isMismatch(closed);
             mismatchDeadline = mismatch

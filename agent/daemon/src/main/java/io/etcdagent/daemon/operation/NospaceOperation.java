@@ -107,7 +107,7 @@ final class NospaceOperation extends Operation {
     // ---- gates ----
 
     private List<GateView> closedGates(ClusterView cluster) {
-        return Gate.closedAmong(deps.gates().beforeClearingNospace(cluster));
+        return Gate.failed(deps.gates().beforeClearingNospace(cluster));
     }
 
     private ClusterView lookOrRefuse() throws OperationAbortedException {
@@ -175,9 +175,7 @@ final class NospaceOperation extends Operation {
                 + members.stream().map(seen -> seen.member().label()).collect(Collectors.joining(", then "))
                 + "; if the first file does not get well below the quota, the others are left as they are");
         // Compaction lowers what a member needs, so the gate itself comes after it.
-        Gate.closedAmong(members.stream()
-                        .map(member -> diskSpace(member, cluster))
-                        .toList())
+        Gate.failed(members.stream().map(member -> diskSpace(member, cluster)).toList())
                 .forEach(gate ->
                         run.say("plan: unless compaction changes it, one member is skipped: " + gate.evidence()));
         run.say("plan: disarm the alarms, and try a write at every member");
@@ -186,7 +184,7 @@ final class NospaceOperation extends Operation {
     private GateView diskSpace(MemberObservation member, ClusterView cluster) {
         MemberId id = member.member().id();
         boolean isLocal = cluster.localId().equals(Optional.of(id));
-        return DiskSpaceGate.underAlarm(
+        return DiskSpaceGate.checkForAlarmClearing(
                 member,
                 isLocal,
                 isLocal ? storage.localFree().get() : storage.reportedFree().apply(id));

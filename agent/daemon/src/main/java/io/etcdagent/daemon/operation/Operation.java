@@ -28,7 +28,7 @@ abstract class Operation {
 
     /** The result of a dry run, with all gates, including the open ones. */
     final OperationResult endOfDryRun(List<GateView> gates) {
-        List<GateView> closed = Gate.closedAmong(gates);
+        List<GateView> closed = Gate.failed(gates);
         return closed.isEmpty()
                 ? OperationResult.of(OperationState.SUCCEEDED, "dry run: all gates are open; " + run.nothingDone())
                         .withGates(gates)

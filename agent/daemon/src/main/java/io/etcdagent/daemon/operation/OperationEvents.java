@@ -143,7 +143,7 @@ public final class OperationEvents implements MemberStart.Listener {
     @Override
     public synchronized void waitingFor(List<GateView> closed) {
         pulse.beat();
-        String names = Gate.joinedNames(closed);
+        String names = Gate.joinNames(closed);
         if (!names.equals(waitedFor) || sayAgain.passed()) {
             waitedFor = names;
             sayAgain = time.after(SAME_GATES_AGAIN);
@@ -190,7 +190,7 @@ public final class OperationEvents implements MemberStart.Listener {
     private void publish() {
         pulse.beat();
         boolean over = view.state() != OperationState.RUNNING;
-        List<GateView> failedGates = Gate.closedAmong(view.gates());
+        List<GateView> failedGates = Gate.failed(view.gates());
         String message = over && !failedGates.isEmpty()
                 ? view.message() + " Failed gates: " + Gate.summary(failedGates)
                 : view.message();

@@ -217,7 +217,7 @@ public final class Operations implements AutoCloseable {
     private Optional<LocalNode> nodeWithoutCluster() {
         return deps.configured()
                 .get()
-                .map(own -> new LocalNode(new ClusterId(0), own.remembered().orElse(MemberId.NONE), own.name(), ""));
+                .map(own -> new LocalNode(new ClusterId(0), own.lastKnownId().orElse(MemberId.NONE), own.name(), ""));
     }
 
     private Operation operation(OperationRun run) {

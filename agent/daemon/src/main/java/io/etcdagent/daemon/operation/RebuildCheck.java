@@ -18,7 +18,7 @@ import io.etcdagent.daemon.gates.RebuildGates.DataSource;
 import io.etcdagent.daemon.gates.RebuildGates.Lag;
 import io.etcdagent.daemon.gates.RebuildGates.LocalState;
 import io.etcdagent.daemon.gates.RebuildGates.Peer;
-import io.etcdagent.daemon.gates.RebuildGates.Situation;
+import io.etcdagent.daemon.gates.RebuildGates.RebuildContext;
 import io.etcdagent.daemon.gates.RebuildGates.WalState;
 import io.etcdagent.datadir.wal.WalWrites;
 import java.io.IOException;
@@ -60,7 +60,7 @@ public final class RebuildCheck {
     @Json
     public record BeforeStop(boolean aliveVoter, long revision, long appliedIndex) {}
 
-    record Evidence(Situation situation, BeforeStop beforeStop) {
+    record Evidence(RebuildContext situation, BeforeStop beforeStop) {
 
         /** The highest revision that this node knows the cluster to have reached. */
         long maxRevision() {
@@ -135,7 +135,7 @@ public final class RebuildCheck {
         }
         long localRevision = Math.max(local.revision(), localData.revision());
         return new Evidence(
-                new Situation(
+                new RebuildContext(
                         observation,
                         otherClusters.isEmpty() ? Optional.empty() : Optional.of(OtherClusters.describe(otherClusters)),
                         peers,

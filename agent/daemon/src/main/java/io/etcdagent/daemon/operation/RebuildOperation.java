@@ -208,7 +208,7 @@ final class RebuildOperation extends Operation {
     private Evidence requireOpenGates(Parameters requested, Optional<BeforeStop> beforeStop)
             throws OperationAbortedException, InterruptedException {
         Evidence evidence = collectEvidence(requested, beforeStop);
-        List<GateView> closed = Gate.closedAmong(gates(evidence));
+        List<GateView> closed = Gate.failed(gates(evidence));
         if (!closed.isEmpty()) {
             throw OperationAbortedException.refused(
                     "the cluster was not rebuilt: blocked by " + Gate.summary(closed), closed);
@@ -226,7 +226,7 @@ final class RebuildOperation extends Operation {
     private List<GateView> gates(Evidence evidence) {
         List<GateView> gates = new ArrayList<>(
                 Gate.check(RebuildGates.GATES, evidence.situation(), GateCheck.overrides(run.request())));
-        gates.add(NextStartGate.beforeReplacement(deps.preflight().get(), OperationKind.REBUILD));
+        gates.add(NextStartGate.checkReplacement(deps.preflight().get(), OperationKind.REBUILD));
         return gates;
     }
 
@@ -373,7 +373,7 @@ final class RebuildOperation extends Operation {
         Evidence evidence = collectEvidence(parameters, Optional.empty());
         evidence.situation().peers().forEach(peer -> events.say(peer.describe()));
         List<GateView> gates = gates(evidence);
-        if (Gate.closedAmong(gates).isEmpty()) {
+        if (Gate.failed(gates).isEmpty()) {
             events.enter(
                     Phase.STOP,
                     "would stop etcd and restore "

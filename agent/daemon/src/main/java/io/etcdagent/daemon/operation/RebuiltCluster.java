@@ -8,7 +8,7 @@ import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.etcd.EtcdException;
 import io.etcdagent.daemon.etcd.KeyValue;
 import io.etcdagent.daemon.etcd.MemberList;
-import io.etcdagent.daemon.gates.ConfiguredMember.Listing;
+import io.etcdagent.daemon.gates.ConfiguredMember.Membership;
 import io.etcdagent.daemon.gates.RebuildGates.DataSource;
 import io.etcdagent.daemon.gates.RecoverGates.FailureCause;
 import io.etcdagent.datadir.wal.WalWrites;
@@ -36,7 +36,7 @@ record RebuiltCluster(Dependencies deps, ClusterView cluster) {
         MemberList list = cluster.members().get();
         return deps.configured()
                         .get()
-                        .filter(configured -> configured.findIn(list) instanceof Listing.Removed)
+                        .filter(configured -> configured.findIn(list) instanceof Membership.Removed)
                         .isPresent()
                 && (hasForeignData()
                         || (deps.repairs().restored().localClusterId().isEmpty()

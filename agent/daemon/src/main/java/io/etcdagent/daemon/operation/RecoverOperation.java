@@ -116,7 +116,7 @@ final class RecoverOperation extends Operation {
         }
         ClusterView preview = clusters.preview(rebuilt.get());
         FailureCause cause = new RebuiltCluster(deps, preview).cause();
-        List<GateView> closed = Gate.closedAmong(deps.gates().beforeJoining(run.request(), preview, cause));
+        List<GateView> closed = Gate.failed(deps.gates().beforeJoining(run.request(), preview, cause));
         if (!closed.isEmpty()) {
             throw OperationAbortedException.refused(run.nothingDone() + ": blocked by " + Gate.summary(closed), closed);
         }
@@ -244,7 +244,7 @@ final class RecoverOperation extends Operation {
                         OperationResult.unfinished(words + "; cleanup failed: " + e.getMessage(), List.of()));
             }
         }
-        List<GateView> closed = Gate.closedAmong(deps.gates().dryRun(run.request())).stream()
+        List<GateView> closed = Gate.failed(deps.gates().dryRun(run.request())).stream()
                 .filter(gate -> NEEDED_FOR_REMOVAL.stream().anyMatch(gate::is))
                 .toList();
         return closed.isEmpty()

@@ -72,7 +72,7 @@ final class SafeStop {
                 throw OperationAbortedException.failed(e.getMessage());
             }
             // Usually there is no quorum, and the gates explain that better than a call without an answer.
-            List<GateView> closed = Gate.closedAmong(deps.gates().dryRun(run.request()));
+            List<GateView> closed = Gate.failed(deps.gates().dryRun(run.request()));
             String words = e.getMessage() + "; " + run.nothingDone();
             throw closed.isEmpty()
                     ? OperationAbortedException.failed(words)
@@ -115,9 +115,9 @@ final class SafeStop {
         Deadline patience = deps.time().after(run.patience());
         while (true) {
             List<GateView> gates = deps.gates().underLock(run, lock.orElseThrow(), false);
-            List<GateView> closed = Gate.closedAmong(gates);
+            List<GateView> closed = Gate.failed(gates);
             if (closed.isEmpty()) {
-                List<GateView> overridden = Gate.overriddenAmong(gates);
+                List<GateView> overridden = Gate.overridden(gates);
                 if (!overridden.isEmpty()) {
                     run.say("overriding " + Gate.summary(overridden));
                 }
@@ -260,7 +260,7 @@ final class SafeStop {
     /** Checks every gate again, now that the record is written. */
     void recheck() throws OperationAbortedException {
         evidenceUntil = Optional.of(deps.time().after(EVIDENCE_LASTS));
-        List<GateView> closed = Gate.closedAmong(deps.gates().underLock(run, lock.orElseThrow(), true));
+        List<GateView> closed = Gate.failed(deps.gates().underLock(run, lock.orElseThrow(), true));
         if (!closed.isEmpty()) {
             throw refusedBy(closed);
         }

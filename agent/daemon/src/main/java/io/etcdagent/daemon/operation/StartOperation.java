@@ -49,7 +49,7 @@ final class StartOperation extends Operation {
     }
 
     private GateView gate() {
-        GateView gate = NextStartGate.beforeStart(deps.starter().check());
+        GateView gate = NextStartGate.checkStart(deps.starter().check());
         // An etcd that is running already is only verified, whatever its next start would do.
         return !gate.passed() && isActive()
                 ? new GateView(GateId.NEXT_START, true, true, "etcd is running already.", null, false)

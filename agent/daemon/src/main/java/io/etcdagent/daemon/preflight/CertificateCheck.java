@@ -34,10 +34,10 @@ import java.util.stream.Stream;
  */
 final class CertificateCheck {
 
-    private static final String RENEW = "Issue a new certificate; etcd reads it without a restart";
+    private static final String RENEW_REMEDY = "Issue a new certificate; etcd reads it without a restart";
 
     private final Optional<Path> agentCa;
-    private final Memo<List<PreflightFinding>> memo = new Memo<>(List::isEmpty);
+    private final ResultCache<List<PreflightFinding>> cache = new ResultCache<>(List::isEmpty);
 
     /** @param agentCa the CAs with which the agent verifies its member, which may differ from those that etcd trusts */
     CertificateCheck(Optional<Path> agentCa) {
@@ -59,12 +59,12 @@ final class CertificateCheck {
                 settings.names().stream().map(settings::get).toList(),
                 Stream.concat(files(settings).stream(), agentCa.stream())
                         .map(file -> List.of(
-                                Memo.fingerprint(file),
+                                ResultCache.fingerprint(file),
                                 CertificateFile.read(file).certificates().stream()
                                         .map(info -> isValid(info, now))
                                         .toList()))
                         .toList());
-        return memo.get(input, () -> inspect(settings, now));
+        return cache.get(input, () -> inspect(settings, now));
     }
 
     private List<PreflightFinding> inspect(EtcdSettings settings, Instant now) {
@@ -89,7 +89,7 @@ final class CertificateCheck {
                 findings.add(invalid(
                         "The peer certificate " + client.get().file()
                                 + " lacks the extended key usage clientAuth, so the other members would reject it.",
-                        RENEW));
+                        RENEW_REMEDY));
             }
         }
         return findings;
@@ -102,7 +102,7 @@ final class CertificateCheck {
             findings.add(invalid(
                     "The peer certificate " + certificate.file()
                             + " lacks the extended key usage serverAuth, so the other members would reject it.",
-                    RENEW));
+                    RENEW_REMEDY));
         }
         // With DNS discovery the members verify the domain instead.
         if (settings.isSet("discovery-srv") || !settings.isSet("initial-advertise-peer-urls")) {
@@ -140,7 +140,7 @@ final class CertificateCheck {
                 findings.add(invalid(
                         "The certificate " + path.get() + " is only valid from "
                                 + info.get().notBefore() + " to " + info.get().notAfter() + ".",
-                        RENEW));
+                        RENEW_REMEDY));
             } else if (!authorities.isEmpty() && !isTrusted(chain, authorities, now)) {
                 findings.add(
                         invalid(
@@ -148,7 +148,7 @@ final class CertificateCheck {
                                         + authorities.get(0) + ".",
                                 "Put back a certificate of that CA. To change the CA, first add the new one to the CA files of all members and restart each of them"));
             }
-            return info.map(present -> certificate);
+            return info.map(ignored -> certificate);
         } catch (TlsFilesException e) {
             findings.add(invalid(
                     "A TLS file cannot be used: " + e.getMessage() + ".",

@@ -59,66 +59,70 @@ final class DataCheck {
     }
 
     /** @param joining whether the agent has told etcd to join a cluster at its next start */
-    List<PreflightFinding> check(NextStart next, ClusterView cluster, boolean joining) {
+    List<PreflightFinding> check(NextStart nextStart, ClusterView cluster, boolean joining) {
         try {
-            return inspect(next, cluster, joining);
+            return inspect(nextStart, cluster, joining);
         } catch (IOException e) {
             // etcd, as the same user, exits at this error too. A recovery must remain possible.
             return List.of(new PreflightFinding(
-                    Kind.NO_BACKEND,
+                    Kind.NO_DATABASE,
                     "Cannot read etcd's data: " + e + ".",
                     "Check the disk, and the owner of the data directory"));
         }
     }
 
-    private List<PreflightFinding> inspect(NextStart next, ClusterView cluster, boolean joining) throws IOException {
-        Path configured = next.settings().walDirectory().value();
+    private List<PreflightFinding> inspect(NextStart nextStart, ClusterView cluster, boolean joining)
+            throws IOException {
+        Path configured = nextStart.settings().walDirectory().value();
         Optional<Path> running =
-                next.running().map(settings -> settings.walDirectory().value());
+                nextStart.running().map(settings -> settings.walDirectory().value());
         if (isHidden.test(configured)) {
             return List.of(notChecked("the agent's sandbox hides " + configured));
         }
-        if (!next.isComplete()) {
-            return checkBehindWrapper(next, cluster, running.orElse(configured), joining);
+        if (!nextStart.isComplete()) {
+            return checkBehindWrapper(nextStart, cluster, running.orElse(configured), joining);
         }
-        if (!hasLog(configured)) {
-            return joining || isAddedToJoin(next.settings(), cluster)
+        if (!hasWal(configured)) {
+            return joining || isAddedManually(nextStart.settings(), cluster)
                     ? List.of()
-                    : List.of(noData(next, cluster, configured, running));
+                    : List.of(noData(nextStart, cluster, configured, running));
         }
 
-        if (running.isPresent() && hasLog(running.get()) && !Files.isSameFile(running.get(), configured)) {
+        if (running.isPresent() && hasWal(running.get()) && !Files.isSameFile(running.get(), configured)) {
             return List.of(new PreflightFinding(
                     Kind.WRONG_DATA,
                     "etcd would start with the data in " + configured + ", but its current data is in " + running.get()
                             + ".",
                     moveAdvice()));
         }
-        List<PreflightFinding> findings = new ArrayList<>(checkOwner(configured, next, cluster));
-        Path backend = backend(next.settings());
-        if (Files.notExists(backend) && !joining) {
+        List<PreflightFinding> findings = new ArrayList<>(checkOwner(configured, nextStart, cluster));
+        Path databaseFile = databaseFile(nextStart.settings());
+        if (Files.notExists(databaseFile) && !joining) {
             // With a separate WAL directory, this is a data directory that was lost or not mounted.
             findings.add(new PreflightFinding(
-                    next.settings().isSet("wal-dir") ? Kind.NO_DATA : Kind.NO_BACKEND,
-                    "The backend file " + backend + " does not exist.",
-                    "If its disk is not mounted or data-dir is wrong, correct that. " + replaceAdvice(next, cluster)));
+                    nextStart.settings().isSet("wal-dir") ? Kind.NO_DATA : Kind.NO_DATABASE,
+                    "The backend file " + databaseFile + " does not exist.",
+                    "If its disk is not mounted or data-dir is wrong, correct that. "
+                            + replaceAdvice(nextStart, cluster)));
         }
         return findings;
     }
 
-    private List<PreflightFinding> checkBehindWrapper(NextStart next, ClusterView cluster, Path likely, boolean joining)
-            throws IOException {
-        Optional<Path> last = lastWalDirectory.read().map(String::strip).map(Path::of);
-        if (hasLog(likely)) {
-            if (!last.equals(Optional.of(likely))) {
-                save(likely);
+    private List<PreflightFinding> checkBehindWrapper(
+            NextStart nextStart, ClusterView cluster, Path expected, boolean joining) throws IOException {
+        Optional<Path> lastKnown = lastWalDirectory.read().map(String::strip).map(Path::of);
+        if (hasWal(expected)) {
+            if (!lastKnown.equals(Optional.of(expected))) {
+                save(expected);
             }
             return List.of();
         }
-        if (last.isEmpty()) {
-            return next.errors().isEmpty() ? List.of(notChecked("its location is not known")) : List.of();
+        if (lastKnown.isEmpty()) {
+            return nextStart.errors().isEmpty() ? List.of(notChecked("its location is not known")) : List.of();
         }
-        return joining || hasLog(last.get()) ? List.of() : List.of(noData(next, cluster, last.get(), Optional.empty()));
+        return joining || hasWal(lastKnown.get())
+                ? List.of()
+                : List.of(noData(nextStart, cluster, lastKnown.get(), Optional.empty()));
     }
 
     private void save(Path directory) {
@@ -134,7 +138,7 @@ final class DataCheck {
         }
     }
 
-    private static boolean hasLog(Path directory) throws IOException {
+    private static boolean hasWal(Path directory) throws IOException {
         try {
             return !MemberFiles.segments(directory).isEmpty();
         } catch (NoSuchFileException | NotDirectoryException e) {
@@ -143,7 +147,7 @@ final class DataCheck {
     }
 
     /** Whether an operator has added this node to the cluster by hand, and told etcd to join. */
-    private static boolean isAddedToJoin(EtcdSettings settings, ClusterView cluster) {
+    private static boolean isAddedManually(EtcdSettings settings, ClusterView cluster) {
         List<URI> urls = settings.urls("initial-advertise-peer-urls").value();
         return settings.get("initial-cluster-state").orElseThrow().value().equals("existing")
                 && !cluster.isListStale()
@@ -156,11 +160,11 @@ final class DataCheck {
         return cluster.members().stream().flatMap(list -> list.members().stream());
     }
 
-    private static PreflightFinding noData(NextStart next, ClusterView cluster, Path directory, Optional<Path> running)
-            throws IOException {
+    private static PreflightFinding noData(
+            NextStart nextStart, ClusterView cluster, Path directory, Optional<Path> running) throws IOException {
         String message = "There is no data in " + directory
                 + ", so etcd would start empty, and could found an empty cluster with the old cluster ID.";
-        if (running.isPresent() && hasLog(running.get())) {
+        if (running.isPresent() && hasWal(running.get())) {
             return new PreflightFinding(
                     Kind.WRONG_DATA, message + " Its data is in " + running.get() + ".", moveAdvice());
         }
@@ -168,20 +172,22 @@ final class DataCheck {
                 Kind.NO_DATA,
                 message,
                 "If its disk is not mounted or data-dir is wrong, correct that"
-                        + (next.isComplete() ? "" : " (if the data was moved: systemctl start " + next.unit() + ")")
-                        + ". " + replaceAdvice(next, cluster));
+                        + (nextStart.isComplete()
+                                ? ""
+                                : " (if the data was moved: systemctl start " + nextStart.unit() + ")")
+                        + ". " + replaceAdvice(nextStart, cluster));
     }
 
     /** A running etcd keeps its deleted files open, and serves until it is stopped. */
-    private static String replaceAdvice(NextStart next, ClusterView cluster) {
+    private static String replaceAdvice(NextStart nextStart, ClusterView cluster) {
         if (cluster.members().isEmpty()) {
             return "If the cluster's data is lost, run: etcd-agentctl rebuild --backup FILE. Only to create a cluster that never existed: systemctl start "
-                    + next.unit();
+                    + nextStart.unit();
         }
-        if (next.running().isPresent() && cluster.members().get().voters().size() == 1) {
+        if (nextStart.running().isPresent() && cluster.members().get().voters().size() == 1) {
             return "If its files were deleted, the running etcd has the only copy. Do not stop it before you have run: etcd-agentctl backup now. Then run: etcd-agentctl rebuild --backup FILE";
         }
-        String stop = next.running().isPresent() ? "etcd-agentctl stop && " : "";
+        String stop = nextStart.running().isPresent() ? "etcd-agentctl stop && " : "";
         return "If this member's data is lost, run: "
                 + (cluster.isListStale() ? "etcd-agentctl diagnose" : stop + "etcd-agentctl recover");
     }
@@ -191,7 +197,7 @@ final class DataCheck {
     }
 
     /** Data of another cluster would serve clients at this member's address; that of another member would vote twice. */
-    private static List<PreflightFinding> checkOwner(Path directory, NextStart next, ClusterView cluster)
+    private static List<PreflightFinding> checkOwner(Path directory, NextStart nextStart, ClusterView cluster)
             throws IOException {
         Optional<WalRecord.Metadata> metadata = metadata(directory);
         if (metadata.isEmpty() || cluster.members().isEmpty()) {
@@ -206,18 +212,19 @@ final class DataCheck {
                     "The data in " + directory + " belongs to cluster " + clusterId.hex()
                             + ", but this node belongs to cluster " + expected.hex() + ".",
                     "Put this member's data back. If every member was restored from one snapshot, run on each: systemctl start --no-block "
-                            + next.unit() + ". " + replaceAdvice(next, cluster)));
+                            + nextStart.unit() + ". " + replaceAdvice(nextStart, cluster)));
         }
-        List<URI> urls = next.settings().urls("initial-advertise-peer-urls").value();
-        boolean isOtherMember = cluster.find(memberId)
+        List<URI> urls =
+                nextStart.settings().urls("initial-advertise-peer-urls").value();
+        boolean ownedByOtherMember = cluster.find(memberId)
                         .filter(owner -> owner.peerUrls().stream().noneMatch(urls::contains))
                         .isPresent()
                 && cluster.localId().filter(local -> !local.equals(memberId)).isPresent();
-        return isOtherMember
+        return ownedByOtherMember
                 ? List.of(new PreflightFinding(
                         Kind.WRONG_DATA,
                         "The data in " + directory + " belongs to another member, " + cluster.label(memberId) + ".",
-                        "Put this member's data back. " + replaceAdvice(next, cluster)))
+                        "Put this member's data back. " + replaceAdvice(nextStart, cluster)))
                 : List.of();
     }
 
@@ -241,7 +248,7 @@ final class DataCheck {
      */
     static Optional<EtcdVersion> storedClusterVersion(EtcdSettings settings) {
         try {
-            return KeyStore.read(backend(settings), KeyStore::clusterVersion)
+            return KeyStore.read(databaseFile(settings), KeyStore::clusterVersion)
                     .value()
                     .flatMap(EtcdVersion::parse);
         } catch (IOException | CorruptionException e) {
@@ -250,7 +257,7 @@ final class DataCheck {
         }
     }
 
-    private static Path backend(EtcdSettings settings) {
+    private static Path databaseFile(EtcdSettings settings) {
         return settings.dataDirectory().value().resolve("member/snap/db");
     }
 

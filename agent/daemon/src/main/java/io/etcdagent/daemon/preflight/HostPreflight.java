@@ -3,7 +3,7 @@ package io.etcdagent.daemon.preflight;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.OtherClusters;
 import io.etcdagent.daemon.discovery.ConfigFile;
-import io.etcdagent.daemon.discovery.ConfigWarnings.Problem;
+import io.etcdagent.daemon.discovery.ConfigWarnings.ConfigProblem;
 import io.etcdagent.daemon.discovery.EtcdCommand;
 import io.etcdagent.daemon.discovery.EtcdSettings;
 import io.etcdagent.daemon.discovery.NextStart;
@@ -56,17 +56,17 @@ public final class HostPreflight implements Preflight {
     private static final int MAX_SCRIPT_BYTES = 64 << 10;
 
     /** Reads the unit. */
-    public interface Source {
+    public interface NextStartReader {
         NextStart read() throws UnitException;
     }
 
-    private final Source source;
+    private final NextStartReader reader;
     private final Path joinFile;
     private final List<Path> sandboxed;
     private final Time time;
-    private final EtcdProgram etcd = new EtcdProgram();
-    private final CertificateCheck certificates;
-    private final DataCheck data;
+    private final EtcdValidator validator = new EtcdValidator();
+    private final CertificateCheck certificateCheck;
+    private final DataCheck dataCheck;
 
     /**
      * Reads nothing yet.
@@ -76,34 +76,34 @@ public final class HostPreflight implements Preflight {
      * @param sandboxed the directories in which a file may exist although this process does not find it
      */
     public HostPreflight(
-            Source source,
+            NextStartReader reader,
             Path joinFile,
             Path stateDirectory,
             Optional<Path> agentCa,
             List<Path> sandboxed,
             Time time) {
-        this.source = source;
+        this.reader = reader;
         this.joinFile = joinFile;
         this.sandboxed = sandboxed;
         this.time = time;
-        this.certificates = new CertificateCheck(agentCa);
-        this.data = new DataCheck(new AtomicFile(stateDirectory.resolve("wal-directory")), this::isHidden);
+        this.certificateCheck = new CertificateCheck(agentCa);
+        this.dataCheck = new DataCheck(new AtomicFile(stateDirectory.resolve("wal-directory")), this::isHidden);
     }
 
     @Override
     public synchronized PreflightReport check(ClusterView cluster) {
         List<PreflightFinding> findings = new ArrayList<>();
         try {
-            NextStart next = source.read();
-            findings.addAll(checkUnit(next));
-            findings.addAll(checkForceNewCluster(next));
-            findings.addAll(data.check(next, cluster, JoinSettings.isConfigured(joinFile)));
-            findings.addAll(checkNotRebuilt(next, cluster));
-            if (next.isComplete()) {
-                findings.addAll(checkPeerUrls(next, cluster));
-                findings.addAll(checkIgnored(next));
+            NextStart nextStart = reader.read();
+            findings.addAll(checkUnit(nextStart));
+            findings.addAll(checkForceNewCluster(nextStart));
+            findings.addAll(dataCheck.check(nextStart, cluster, JoinSettings.isConfigured(joinFile)));
+            findings.addAll(checkNotRebuilt(nextStart, cluster));
+            if (nextStart.isComplete()) {
+                findings.addAll(checkPeerUrls(nextStart, cluster));
+                findings.addAll(checkIgnored(nextStart));
             }
-            findings.addAll(askEtcd(next, cluster));
+            findings.addAll(checkWithEtcd(nextStart, cluster));
         } catch (UnitException | IOException e) {
             findings.add(new PreflightFinding(
                     Kind.CHECK_FAILED,
@@ -122,37 +122,37 @@ public final class HostPreflight implements Preflight {
                         .anyMatch(root -> !Files.exists(root.resolve(path.getName(root.getNameCount()))));
     }
 
-    private List<PreflightFinding> checkUnit(NextStart next) {
+    private List<PreflightFinding> checkUnit(NextStart nextStart) {
         List<PreflightFinding> findings = new ArrayList<>();
-        if (next.reloadNeeded()) {
+        if (nextStart.reloadNeeded()) {
             findings.add(new PreflightFinding(
                     Kind.RELOAD_NEEDED,
-                    "The files of " + next.unit()
+                    "The files of " + nextStart.unit()
                             + " have changed since systemd read them, so its next start cannot be checked.",
                     "Run: systemctl daemon-reload"));
         }
         // In a wrapper, the config file may be a path inside a container.
-        boolean certain =
-                next.command().isEtcd() && next.command().words().stream().noneMatch(this::namesHiddenFile);
-        for (Problem error : next.errors()) {
+        boolean definite = nextStart.command().isEtcd()
+                && nextStart.command().argv().stream().noneMatch(this::isHiddenFileArgument);
+        for (ConfigProblem error : nextStart.errors()) {
             findings.add(
-                    certain
+                    definite
                             ? new PreflightFinding(
                                     Kind.SETTINGS_REJECTED,
-                                    error.what() + ".",
-                                    "Correct the file, or the setting that names it (see: systemctl cat " + next.unit()
-                                            + ")")
-                            : notChecked(error.what()));
+                                    error.message() + ".",
+                                    "Correct the file, or the setting that names it (see: systemctl cat "
+                                            + nextStart.unit() + ")")
+                            : notChecked(error.message()));
         }
-        next.unreadable().forEach(problem -> findings.add(notChecked(problem.what())));
-        if (!next.command().isEtcd()) {
-            findings.add(notChecked(
-                    next.unit() + " runs etcd through " + next.command().program()));
+        nextStart.unreadable().forEach(problem -> findings.add(notChecked(problem.message())));
+        if (!nextStart.command().isEtcd()) {
+            findings.add(notChecked(nextStart.unit() + " runs etcd through "
+                    + nextStart.command().program()));
         }
         return findings;
     }
 
-    private boolean namesHiddenFile(String argument) {
+    private boolean isHiddenFileArgument(String argument) {
         return isHidden(Path.of(argument.replaceFirst("^-[^=]*=", "")));
     }
 
@@ -163,25 +163,26 @@ public final class HostPreflight implements Preflight {
                 "Check changes to them by hand");
     }
 
-    private static List<PreflightFinding> checkForceNewCluster(NextStart next) throws IOException {
+    private static List<PreflightFinding> checkForceNewCluster(NextStart nextStart) throws IOException {
         String effect = ", so this member would drop all others from the cluster at its next start.";
         String remedy = "Remove that setting";
-        if (next.settings().on("force-new-cluster")) {
+        if (nextStart.settings().isEnabled("force-new-cluster")) {
             return List.of(new PreflightFinding(
                     Kind.FORCE_NEW_CLUSTER,
-                    next.settings().get("force-new-cluster").orElseThrow().source() + " is set" + effect,
+                    nextStart.settings().get("force-new-cluster").orElseThrow().source() + " is set" + effect,
                     remedy));
         }
-        if (!next.command().isEtcd()
-                && FORCE_NEW_CLUSTER.matcher(wrapperText(next.command())).find()) {
+        if (!nextStart.command().isEtcd()
+                && FORCE_NEW_CLUSTER.matcher(wrapperText(nextStart.command())).find()) {
             return List.of(new PreflightFinding(
                     Kind.FORCE_NEW_CLUSTER,
-                    next.command().program() + " in " + next.unit() + " sets force-new-cluster" + effect,
+                    nextStart.command().program() + " in " + nextStart.unit() + " sets force-new-cluster" + effect,
                     remedy));
         }
-        if (!next.isComplete()
-                && next.running()
-                        .filter(settings -> settings.on("force-new-cluster"))
+        if (!nextStart.isComplete()
+                && nextStart
+                        .running()
+                        .filter(settings -> settings.isEnabled("force-new-cluster"))
                         .isPresent()) {
             return List.of(new PreflightFinding(
                     Kind.FORCE_NEW_CLUSTER,
@@ -192,7 +193,7 @@ public final class HostPreflight implements Preflight {
     }
 
     private static String wrapperText(EtcdCommand command) throws IOException {
-        String text = String.join(" ", command.words());
+        String text = String.join(" ", command.argv());
         if (!command.script()) {
             return text;
         }
@@ -202,43 +203,43 @@ public final class HostPreflight implements Preflight {
     }
 
     /** The old members could regain their quorum beside the cluster that has replaced theirs. */
-    private static List<PreflightFinding> checkNotRebuilt(NextStart next, ClusterView cluster) {
+    private static List<PreflightFinding> checkNotRebuilt(NextStart nextStart, ClusterView cluster) {
         return OtherClusters.successor(cluster).stream()
-                .map(other -> new PreflightFinding(
+                .map(successor -> new PreflightFinding(
                         Kind.WRONG_DATA,
-                        "This member's cluster has no quorum, and " + other.describe()
+                        "This member's cluster has no quorum, and " + successor.describe()
                                 + " has taken its place, so a start could result in two clusters.",
                         "To go back to the old cluster, first stop etcd on the hosts of the new one. To join the new one: "
-                                + OtherClusters.joinCommand(next.unit())))
+                                + OtherClusters.joinCommand(nextStart.unit())))
                 .toList();
     }
 
     /** The other members reach this one only at the URLs on the member list. */
-    private static List<PreflightFinding> checkPeerUrls(NextStart next, ClusterView cluster) {
+    private static List<PreflightFinding> checkPeerUrls(NextStart nextStart, ClusterView cluster) {
         Optional<Member> member = cluster.localMember();
         if (member.isEmpty()) {
             return List.of();
         }
         List<URI> listed = member.get().peerUrls();
-        SourcedValue<List<URI>> advertised = next.settings().urls("initial-advertise-peer-urls");
-        if (next.settings().isSet("initial-advertise-peer-urls")
+        SourcedValue<List<URI>> advertised = nextStart.settings().urls("initial-advertise-peer-urls");
+        if (nextStart.settings().isSet("initial-advertise-peer-urls")
                 && !advertised.value().isEmpty()
                 && Collections.disjoint(listed, advertised.value())) {
             return List.of(new PreflightFinding(
                     Kind.PEER_URL_MISMATCH,
-                    "The member list has " + joined(listed) + " for this member, but " + advertised.source() + " is "
-                            + joined(advertised.value()) + ".",
+                    "The member list has " + joinUrls(listed) + " for this member, but " + advertised.source() + " is "
+                            + joinUrls(advertised.value()) + ".",
                     "Set it back. If the address has changed, update the list: etcdctl member update "
-                            + member.get().id().hex() + " --peer-urls=" + joined(advertised.value())));
+                            + member.get().id().hex() + " --peer-urls=" + joinUrls(advertised.value())));
         }
         // Only a change counts, because address translation or a proxy may be in between.
-        if (next.running().isPresent()
-                && listensOn(next.running().get(), listed)
-                && !listensOn(next.settings(), listed)) {
+        if (nextStart.running().isPresent()
+                && listensOn(nextStart.running().get(), listed)
+                && !listensOn(nextStart.settings(), listed)) {
             return List.of(new PreflightFinding(
                     Kind.PEER_URL_MISMATCH,
-                    "etcd would no longer listen on its peer URL " + joined(listed) + " ("
-                            + next.settings().urls("listen-peer-urls").source() + ").",
+                    "etcd would no longer listen on its peer URL " + joinUrls(listed) + " ("
+                            + nextStart.settings().urls("listen-peer-urls").source() + ").",
                     "Set it back"));
         }
         return List.of();
@@ -254,24 +255,26 @@ public final class HostPreflight implements Preflight {
                                         || !UrlHost.of(peer).matches("[\\d.]+"))));
     }
 
-    private static String joined(List<URI> urls) {
+    private static String joinUrls(List<URI> urls) {
         return urls.stream().map(URI::toString).collect(Collectors.joining(","));
     }
 
     /** With a config file etcd ignores flags and variables (etcdmain/config.go). */
-    private static List<PreflightFinding> checkIgnored(NextStart next) {
-        if (next.configFile().isEmpty()) {
+    private static List<PreflightFinding> checkIgnored(NextStart nextStart) {
+        if (nextStart.configFile().isEmpty()) {
             return List.of();
         }
-        ConfigFile file = next.configFile().get();
-        EtcdSettings beside = EtcdSettings.of(next.command(), next.settings().workingDirectory());
-        List<String> ignored = beside.names().stream()
-                .filter(name -> beside.isSet(name) && !name.equals("config-file"))
-                .filter(name -> !beside.get(name)
+        ConfigFile file = nextStart.configFile().get();
+        EtcdSettings commandSettings =
+                EtcdSettings.of(nextStart.command(), nextStart.settings().workingDirectory());
+        List<String> ignored = commandSettings.names().stream()
+                .filter(name -> commandSettings.isSet(name) && !name.equals("config-file"))
+                .filter(name -> !commandSettings
+                        .get(name)
                         .orElseThrow()
                         .value()
                         .equals(file.settings().get(name)))
-                .map(name -> beside.get(name).orElseThrow().source())
+                .map(name -> commandSettings.get(name).orElseThrow().source())
                 .toList();
         List<PreflightFinding> findings = new ArrayList<>();
         if (!ignored.isEmpty()) {
@@ -290,11 +293,11 @@ public final class HostPreflight implements Preflight {
         return findings;
     }
 
-    private List<PreflightFinding> askEtcd(NextStart next, ClusterView cluster) throws IOException {
-        if (!next.command().isEtcd()) {
+    private List<PreflightFinding> checkWithEtcd(NextStart nextStart, ClusterView cluster) throws IOException {
+        if (!nextStart.command().isEtcd()) {
             return List.of();
         }
-        String name = next.command().program();
+        String name = nextStart.command().program();
         Path program = SEARCH_PATH.stream()
                 .map(directory -> directory.resolve(name))
                 .filter(Files::exists)
@@ -310,23 +313,24 @@ public final class HostPreflight implements Preflight {
                     "Install etcd there"));
         }
         List<PreflightFinding> findings = new ArrayList<>();
-        etcd.version(next, program)
-                .filter(version -> !allMembersRun(version, cluster))
-                .ifPresent(version -> clusterVersion(next, cluster)
+        validator
+                .version(nextStart, program)
+                .filter(version -> !allMembersRunMinorVersion(version, cluster))
+                .ifPresent(version -> clusterVersion(nextStart, cluster)
                         .flatMap(current -> checkVersion(program, version, current))
                         .ifPresent(findings::add));
-        if (!next.isComplete()) {
+        if (!nextStart.isComplete()) {
             return findings;
         }
-        List<Path> files = CertificateCheck.files(next.settings());
+        List<Path> files = CertificateCheck.files(nextStart.settings());
         Optional<Path> hidden = files.stream().filter(this::isHidden).findFirst();
         if (hidden.isPresent()) {
             findings.add(notChecked("the agent's sandbox hides " + hidden.get()));
             return findings;
         }
-        findings.addAll(certificates.check(next.settings(), time.now()));
+        findings.addAll(certificateCheck.check(nextStart.settings(), time.now()));
         try {
-            findings.addAll(etcd.validate(next, program, files));
+            findings.addAll(validator.validate(nextStart, program, files));
         } catch (IOException e) {
             // Whatever etcd would have said, it could not forbid a start.
             findings.add(new PreflightFinding(
@@ -336,7 +340,7 @@ public final class HostPreflight implements Preflight {
     }
 
     /** Then the version in this member's data does not matter: the disk may be from before several upgrades. */
-    private static boolean allMembersRun(EtcdVersion version, ClusterView cluster) {
+    private static boolean allMembersRunMinorVersion(EtcdVersion version, ClusterView cluster) {
         Set<Optional<Integer>> minors = cluster.statuses()
                 .map(status -> EtcdVersion.parse(status.version()).map(EtcdVersion::minor))
                 .collect(Collectors.toSet());
@@ -344,8 +348,8 @@ public final class HostPreflight implements Preflight {
     }
 
     /** A member without data has to match the oldest running member. */
-    private static Optional<EtcdVersion> clusterVersion(NextStart next, ClusterView cluster) {
-        return DataCheck.storedClusterVersion(next.settings())
+    private static Optional<EtcdVersion> clusterVersion(NextStart nextStart, ClusterView cluster) {
+        return DataCheck.storedClusterVersion(nextStart.settings())
                 // A new cluster says 3.0 until its members have agreed.
                 .filter(stored -> stored.minor() > 0)
                 .or(() -> cluster.statuses()
@@ -355,15 +359,15 @@ public final class HostPreflight implements Preflight {
 
     /** etcd itself does not refuse a jump over a minor version; the older members panic on what the new one sends. */
     static Optional<PreflightFinding> checkVersion(Path program, EtcdVersion version, EtcdVersion cluster) {
-        int ahead = version.minor() - cluster.minor();
-        if (version.major() == cluster.major() && (ahead == 0 || ahead == 1)) {
+        int minorsAhead = version.minor() - cluster.minor();
+        if (version.major() == cluster.major() && (minorsAhead == 0 || minorsAhead == 1)) {
             return Optional.empty();
         }
         String current = cluster.major() + "." + cluster.minor();
         return Optional.of(new PreflightFinding(
                 Kind.VERSION_SKEW,
                 program + " is etcd " + version + ", but the cluster version is " + current
-                        + (ahead < 0
+                        + (minorsAhead < 0
                                 ? ", which an older etcd cannot run."
                                 : ", and skipping a minor version can crash the other members."),
                 "Install etcd " + current + " or " + cluster.major() + "." + (cluster.minor() + 1) + " as " + program));

@@ -33,7 +33,7 @@ public record PreflightFinding(Kind kind, String message, String remedy) {
         NOT_VALIDATED(Severity.FATAL),
         RELOAD_NEEDED(Severity.FATAL),
         INVALID_CERTIFICATE(Severity.FATAL),
-        NO_BACKEND(Severity.FATAL),
+        NO_DATABASE(Severity.FATAL),
         PEER_URL_MISMATCH(Severity.FATAL),
         IGNORED_SETTINGS(Severity.WARNING),
         NOT_CHECKED(Severity.NOTE);

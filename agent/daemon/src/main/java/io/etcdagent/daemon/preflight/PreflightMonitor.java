@@ -19,21 +19,21 @@ import java.util.function.Supplier;
 public final class PreflightMonitor implements AutoCloseable {
 
     /** Each check runs systemctl, and settings rarely change. */
-    private static final Duration INTERVAL = Duration.ofMinutes(5);
+    private static final Duration CHECK_INTERVAL = Duration.ofMinutes(5);
 
     /** At boot, etcd's disk may be mounted after this agent has started. */
     private static final Duration INITIAL_DELAY = Duration.ofSeconds(30);
 
     /** A critical finding degrades the node, which must end soon after the repair. */
-    private static final Duration CRITICAL_INTERVAL = Duration.ofSeconds(2);
+    private static final Duration CRITICAL_CHECK_INTERVAL = Duration.ofSeconds(2);
 
     private final Supplier<PreflightReport> preflight;
     private final Supplier<ClusterView> cluster;
     private final Loop loop;
-    private final AtomicReference<Optional<CompletableFuture<Void>>> requested =
+    private final AtomicReference<Optional<CompletableFuture<Void>>> pendingRefresh =
             new AtomicReference<>(Optional.empty());
     private volatile Optional<CheckView> latest = Optional.empty();
-    private boolean isFirstRound = true;
+    private boolean firstPoll = true;
 
     public PreflightMonitor(Supplier<PreflightReport> preflight, Supplier<ClusterView> cluster, Time time) {
         this.preflight = preflight;
@@ -46,45 +46,45 @@ public final class PreflightMonitor implements AutoCloseable {
     }
 
     private Duration poll() {
-        Optional<CompletableFuture<Void>> request = requested.getAndSet(Optional.empty());
-        boolean skip = isFirstRound && request.isEmpty();
-        isFirstRound = false;
+        Optional<CompletableFuture<Void>> request = pendingRefresh.getAndSet(Optional.empty());
+        boolean skip = firstPoll && request.isEmpty();
+        firstPoll = false;
         if (skip) {
             return INITIAL_DELAY;
         }
-        CheckView view = view(preflight.get(), cluster.get());
+        CheckView view = toView(preflight.get(), cluster.get());
         latest = Optional.of(view);
-        request.ifPresent(done -> done.complete(null));
+        request.ifPresent(future -> future.complete(null));
         // A warning must not outlast its repair by minutes.
         return switch (view.state()) {
-            case OK -> INTERVAL;
-            case CRITICAL -> CRITICAL_INTERVAL;
+            case OK -> CHECK_INTERVAL;
+            case CRITICAL -> CRITICAL_CHECK_INTERVAL;
             case WARNING, UNKNOWN -> INITIAL_DELAY;
         };
     }
 
     /** Requests a check that begins after this call. Concurrent callers share it. */
     public CompletableFuture<Void> refresh() {
-        CompletableFuture<Void> done = requested
+        CompletableFuture<Void> future = pendingRefresh
                 .updateAndGet(pending -> pending.or(() -> Optional.of(new CompletableFuture<>())))
                 .orElseThrow();
         loop.wake();
-        return done.copy();
+        return future.copy();
     }
 
     /** The health check {@code next-start}; empty until the first preflight has ended. */
-    public Optional<CheckView> check() {
+    public Optional<CheckView> latestCheck() {
         return latest;
     }
 
-    static CheckView view(PreflightReport report, ClusterView cluster) {
+    static CheckView toView(PreflightReport report, ClusterView cluster) {
         List<PreflightFinding> blockers = report.restartBlockers();
         // A member that serves from deleted files looks healthy, but what it acknowledges is on no disk.
         boolean servesWithoutData = cluster.localId().flatMap(cluster::status).isPresent()
                 && blockers.stream().anyMatch(finding -> finding.kind() == PreflightFinding.Kind.NO_DATA);
         CheckState state = servesWithoutData ? CheckState.CRITICAL : CheckState.WARNING;
         return new CheckView(
-                PreflightReport.ID,
+                PreflightReport.CHECK_ID,
                 blockers.isEmpty() ? CheckState.OK : state,
                 report.summary(blockers),
                 (double) blockers.size(),

@@ -14,7 +14,7 @@ import java.util.stream.Collectors;
 public record PreflightReport(List<PreflightFinding> findings) {
 
     /** The name of the gate, the health check and the diagnosis that show a report. */
-    public static final String ID = "next-start";
+    public static final String CHECK_ID = "next-start";
 
     public static final PreflightReport PASSED = new PreflightReport(List.of());
 
@@ -53,7 +53,7 @@ public record PreflightReport(List<PreflightFinding> findings) {
     }
 
     /** This report for an operation that takes care of some kinds of findings itself. */
-    public PreflightReport without(Set<Kind> kinds) {
+    public PreflightReport excluding(Set<Kind> kinds) {
         return new PreflightReport(findings.stream()
                 .filter(finding -> !kinds.contains(finding.kind()))
                 .toList());

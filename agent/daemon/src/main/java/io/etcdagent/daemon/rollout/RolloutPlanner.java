@@ -91,10 +91,10 @@ public final class RolloutPlanner {
             }
             ClusterView cluster = deps.cluster();
             Rollout next = planned(node, request, requestedBy, key, cluster);
-            List<GateView> closed = Gate.closedAmong(gates(next.view(), cluster));
+            List<GateView> closed = Gate.failed(gates(next.view(), cluster));
             if (!closed.isEmpty()) {
                 throw new RequestRefused(
-                        "no rollout was started: blocked by " + Gate.joinedNames(closed) + ": "
+                        "no rollout was started: blocked by " + Gate.joinNames(closed) + ": "
                                 + closed.get(0).evidence(),
                         closed);
             }
@@ -117,10 +117,10 @@ public final class RolloutPlanner {
         Rollout plan = planned(node, request, requestedBy, Optional.empty(), cluster);
         List<GateView> gates = gates(plan.view(), cluster);
         gates.add(noOtherRollout(node));
-        List<GateView> closed = Gate.closedAmong(gates);
+        List<GateView> closed = Gate.failed(gates);
         String message = (closed.isEmpty()
                         ? "it is possible now"
-                        : "it is not possible now, blocked by " + Gate.joinedNames(closed))
+                        : "it is not possible now, blocked by " + Gate.joinNames(closed))
                 + "; nothing was started";
         return plan.asPlan(message, gates);
     }
@@ -303,7 +303,7 @@ public final class RolloutPlanner {
         List<GateView> gates = new ArrayList<>(deps.gates().dryRun());
         gates.add(everyMemberHealthy(cluster));
         // If another gate is closed anyway, there is no need to wait for agents.
-        Duration patience = Gate.closedAmong(gates).isEmpty() ? AGENTS_APPEAR : Duration.ZERO;
+        Duration patience = Gate.failed(gates).isEmpty() ? AGENTS_APPEAR : Duration.ZERO;
         gates.add(everyAgentPresent(cluster, plan.membersInState(RolloutMemberState.PENDING), patience));
         Optional.ofNullable(plan.hook()).map(this::stepCanRun).ifPresent(gates::add);
         return gates;

@@ -454,7 +454,7 @@ final class RolloutWorker {
 
     private List<String> newestLines() {
         try {
-            return new EtcdLog(deps.unit().logTail(LOG_LINES), List.of()).last();
+            return new EtcdLog(deps.unit().logTail(LOG_LINES), List.of()).tail();
         } catch (UnitException e) {
             return List.of();
         }

@@ -35,7 +35,7 @@ import org.junit.jupiter.params.provider.MethodSource;
 
 class AgentConfigTest {
 
-    private static final EtcdDiscovery.Result FOUND =
+    private static final EtcdDiscovery.DiscoveryResult FOUND =
             FoundMember.at("http://127.0.0.1:2379", Optional.empty(), Optional.empty());
 
     private record Malformed(Setting setting, List<String> values) {}
@@ -304,25 +304,25 @@ class AgentConfigTest {
         return config(environment, FOUND);
     }
 
-    private static AgentConfig config(Map<String, String> environment, EtcdDiscovery.Result discovered) {
+    private static AgentConfig config(Map<String, String> environment, EtcdDiscovery.DiscoveryResult discovered) {
         ConfigReport report = report(environment, discovered);
         assertEquals(List.of(), report.errors());
         return report.config().orElseThrow();
     }
 
-    private static List<String> faults(Map<String, String> environment, EtcdDiscovery.Result discovered) {
+    private static List<String> faults(Map<String, String> environment, EtcdDiscovery.DiscoveryResult discovered) {
         ConfigReport report = report(environment, discovered);
         assertEquals(Optional.empty(), report.config());
         return report.errors();
     }
 
-    private static ConfigReport report(Map<String, String> environment, EtcdDiscovery.Result discovered) {
+    private static ConfigReport report(Map<String, String> environment, EtcdDiscovery.DiscoveryResult discovered) {
         return ConfigReport.of(SettingValues.of(environment), unit -> discovered);
     }
 
     @Test
     void unsetValuesComeFromEtcdsUnit() {
-        EtcdDiscovery.Result tls =
+        EtcdDiscovery.DiscoveryResult tls =
                 FoundMember.at("https://10.0.0.1:2379", Optional.of("/etcd/ca.pem"), Optional.of("/etcd/member.pem"));
 
         AgentConfig config = config(Map.of(), tls);
@@ -348,7 +348,7 @@ class AgentConfigTest {
     @ParameterizedTest
     @CsvSource({"ETCD_AGENT_CERT", "ETCD_AGENT_KEY"})
     void certificateAndKeyAreNeverFromDifferentSources(String half) {
-        EtcdDiscovery.Result tls =
+        EtcdDiscovery.DiscoveryResult tls =
                 FoundMember.at("https://10.0.0.1:2379", Optional.of("/etcd/ca.pem"), Optional.of("/etcd/member.pem"));
 
         assertEquals(
@@ -358,14 +358,14 @@ class AgentConfigTest {
 
     @Test
     void missingCaOfTheFoundMemberIsNoErrorInTheSettings() {
-        EtcdDiscovery.Result tls = FoundMember.at("https://10.0.0.1:2379", Optional.empty(), Optional.empty());
+        EtcdDiscovery.DiscoveryResult tls = FoundMember.at("https://10.0.0.1:2379", Optional.empty(), Optional.empty());
 
         assertEquals(Optional.empty(), config(Map.of(), tls).tls());
     }
 
     @Test
     void withoutAnEndpointThereIsNoConfiguration() {
-        assertEquals(List.of(), faults(Map.of(), EtcdDiscovery.Result.nothing(List.of())));
+        assertEquals(List.of(), faults(Map.of(), EtcdDiscovery.DiscoveryResult.unknown(List.of())));
     }
 
     @ParameterizedTest

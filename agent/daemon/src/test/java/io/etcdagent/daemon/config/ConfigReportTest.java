@@ -4,7 +4,7 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import io.etcdagent.daemon.discovery.ConfigWarnings.Problem;
+import io.etcdagent.daemon.discovery.ConfigWarnings.ConfigProblem;
 import io.etcdagent.daemon.discovery.EtcdDiscovery;
 import io.etcdagent.daemon.discovery.LocalMember;
 import io.etcdagent.daemon.etcd.CertificateFile;
@@ -39,7 +39,7 @@ class ConfigReportTest {
     private static IssuedCertificate expired;
 
     private final Map<String, String> environment = new HashMap<>();
-    private EtcdDiscovery.Result detected = FoundMember.at(ENDPOINT, Optional.empty(), Optional.empty());
+    private EtcdDiscovery.DiscoveryResult detected = FoundMember.at(ENDPOINT, Optional.empty(), Optional.empty());
 
     @TempDir
     private Path directory;
@@ -70,10 +70,10 @@ class ConfigReportTest {
     }
 
     private void assertOnly(boolean blocking, String words) {
-        List<Problem> problems = report().problems();
+        List<ConfigProblem> problems = report().problems();
         assertEquals(1, problems.size(), problems::toString);
         assertEquals(blocking, problems.get(0).blocking(), problems::toString);
-        assertTrue(problems.get(0).line().contains(words), problems::toString);
+        assertTrue(problems.get(0).describe().contains(words), problems::toString);
     }
 
     // --- The TLS listener ---
@@ -135,7 +135,7 @@ class ConfigReportTest {
                 Optional.empty(),
                 Optional.empty(),
                 Optional.of(CertificateFile.read(server.certificate())));
-        detected = new EtcdDiscovery.Result(Optional.of(member), Optional.empty(), true, List.of());
+        detected = new EtcdDiscovery.DiscoveryResult(Optional.of(member), Optional.empty(), true, List.of());
 
         assertOnly(true, "is not signed by a CA in " + other);
 
@@ -144,12 +144,12 @@ class ConfigReportTest {
         assertEquals(List.of(), report().problems());
     }
 
-    private static EtcdDiscovery.Result notRunning(String endpoint) {
-        return new EtcdDiscovery.Result(
+    private static EtcdDiscovery.DiscoveryResult notRunning(String endpoint) {
+        return new EtcdDiscovery.DiscoveryResult(
                 FoundMember.at(endpoint, Optional.empty(), Optional.empty()).member(),
                 Optional.empty(),
                 false,
-                List.of(Problem.blocking("a file cannot be read", "let it be read")));
+                List.of(ConfigProblem.blocking("a file cannot be read", "let it be read")));
     }
 
     @Test

@@ -16,7 +16,7 @@ final class FoundMember {
     private FoundMember() {}
 
     /** @param certificate the client certificate; its key is in the same directory */
-    static EtcdDiscovery.Result at(String endpoint, Optional<String> ca, Optional<String> certificate) {
+    static EtcdDiscovery.DiscoveryResult at(String endpoint, Optional<String> ca, Optional<String> certificate) {
         EtcdSettings settings = EtcdSettings.of(
                 Map.of("name", "node1", "listen-client-urls", endpoint, "advertise-client-urls", endpoint),
                 "in /etc/default/etcd",
@@ -28,7 +28,7 @@ final class FoundMember {
                 certificate.map(file -> found(Path.of(file))),
                 certificate.map(file -> found(Path.of(file + ".key"))),
                 Optional.empty());
-        return new EtcdDiscovery.Result(Optional.of(member), Optional.of("etcd"), true, List.of());
+        return new EtcdDiscovery.DiscoveryResult(Optional.of(member), Optional.of("etcd"), true, List.of());
     }
 
     private static <T> SourcedValue<T> found(T value) {

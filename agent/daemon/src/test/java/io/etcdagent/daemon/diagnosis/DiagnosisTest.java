@@ -1,9 +1,9 @@
 package io.etcdagent.daemon.diagnosis;
 
-import static io.etcdagent.daemon.diagnosis.TestEvidence.bare;
-import static io.etcdagent.daemon.diagnosis.TestEvidence.disk;
-import static io.etcdagent.daemon.diagnosis.TestEvidence.ended;
-import static io.etcdagent.daemon.diagnosis.TestEvidence.unit;
+import static io.etcdagent.daemon.diagnosis.EvidenceFixture.crashLooping;
+import static io.etcdagent.daemon.diagnosis.EvidenceFixture.disk;
+import static io.etcdagent.daemon.diagnosis.EvidenceFixture.diskWithoutData;
+import static io.etcdagent.daemon.diagnosis.EvidenceFixture.unit;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertNull;
@@ -11,7 +11,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.cluster.Liveness;
 import io.etcdagent.daemon.cluster.RollbackDetector;
-import io.etcdagent.daemon.diagnosis.DiskEvidence.State;
+import io.etcdagent.daemon.diagnosis.DiskEvidence.DirectoryState;
 import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.TlsFailure;
@@ -54,16 +54,16 @@ final class DiagnosisTest {
     private static final String TIMED_OUT =
             "2026-11-27 01:00:00.000000 E | etcdserver: publish error: etcdserver: request timed out";
     private static final String UNKNOWN_FLAG = "flag provided but not defined: -enable-v2";
-    private static final String BEGINS = "{\"level\":\"info\",\"msg\":\"configuring peer listeners\"}";
-    private static final String OPENS_DATA = "{\"level\":\"info\",\"msg\":\"starting an etcd server\"}";
-    private static final String RUNS = "{\"level\":\"info\",\"msg\":\"starting etcd server\"}";
+    private static final String CONFIGURING_LINE = "{\"level\":\"info\",\"msg\":\"configuring peer listeners\"}";
+    private static final String LOADING_DATA_LINE = "{\"level\":\"info\",\"msg\":\"starting an etcd server\"}";
+    private static final String SERVER_START_LINE = "{\"level\":\"info\",\"msg\":\"starting etcd server\"}";
     private static final UnitState RUNNING =
             new UnitState(ActiveState.ACTIVE, "running", Optional.of("run"), Optional.empty(), 7, "success", 0, 0);
     private static final UnitState STOPPED = unit(ActiveState.INACTIVE, "dead", "success", 0, 0);
 
     @Test
-    void nothingIsWrongWhereAllIsWell() {
-        DiagnosisReport diagnosis = assertFound("", cluster().logged("all is well"));
+    void diagnose_healthyMember_findsNothing() {
+        DiagnosisReport diagnosis = assertFindings("", cluster().logged("all is well"));
 
         assertTrue(diagnosis.healthy());
         assertEquals(List.of(), diagnosis.ruledOut());
@@ -73,8 +73,8 @@ final class DiagnosisTest {
     }
 
     @Test
-    void aReplacedCaIsNotALostQuorum() {
-        assertFound(
+    void diagnose_replacedCa_isNotQuorumLoss() {
+        assertFindings(
                 "ca-not-reloaded",
                 cluster()
                         .cluster(sample -> IntStream.rangeClosed(1, 3)
@@ -82,17 +82,17 @@ final class DiagnosisTest {
     }
 
     @Test
-    void lostWritesNameTheCommandThatAcceptsThem() {
-        FindingView cause = cause(assertFound(
+    void diagnose_lostWrites_suggestsAcceptCommand() {
+        FindingView cause = cause(assertFindings(
                 "lost-writes", cluster().cluster(sample -> sample.rolledBack(1).lostWrites("Writes were lost."))));
 
         assertTrue(cause.nextSteps().get(0).contains(RollbackDetector.ACCEPT_COMMAND), cause::toString);
     }
 
     @Test
-    void aPanicAfterADiskThatWentBackInTimeIsMendedByRecovery() {
-        FindingView cause =
-                assertMends("rolled-back slow-disk", ended(3, 2).logged(SLOW, ROLLED_BACK, "goroutine 1 [running]:"));
+    void diagnose_rollbackPanic_recommendsRecovery() {
+        FindingView cause = assertRecoverable(
+                "rolled-back slow-disk", crashLooping(3, 2).logged(SLOW, ROLLED_BACK, "goroutine 1 [running]:"));
 
         assertEquals(ROLLED_BACK, cause.evidence());
         assertTrue(cause.diagnosis().contains("m1 (8000000000000001)"), cause.diagnosis());
@@ -102,20 +102,20 @@ final class DiagnosisTest {
 
     /** etcd itself has not logged a single line. */
     @Test
-    void whatSystemdCouldNotSetUpIsNamed() {
-        FindingView cause = cause(assertFound("unit-setup-failed", ended(3, 200)));
+    void diagnose_unitSetupFailure_namesSetting() {
+        FindingView cause = cause(assertFindings("unit-setup-failed", crashLooping(3, 200)));
 
         String reasons = cause.reasons().toString();
         assertTrue(
                 reasons.matches(".*WorkingDirectory= of etcd.service.*install -d -o USER /var/lib/etcd-data.*"),
                 reasons);
-        assertFound("unit-setup-failed", ended(3, 238));
+        assertFindings("unit-setup-failed", crashLooping(3, 238));
     }
 
     @Test
-    void etcdsOwnWordsAreToldOnlyWhereNobodyHasBetterOnes() {
+    void diagnose_unknownPanic_isOnlyAFallback() {
         String panic = "panic: a reason that nobody has written down";
-        TestEvidence unknown = ended(3, 2)
+        EvidenceFixture unknown = crashLooping(3, 2)
                 .logged(
                         panic,
                         "",
@@ -125,59 +125,62 @@ final class DiagnosisTest {
                         "main.main()",
                         "\tgo.etcd.io/etcd/main.go:28 +0x17");
 
-        assertEquals(List.of(panic), assertFound("unknown-error", unknown).logTail());
-        assertFound("port-in-use", ended(3, 1).logged("listen tcp 10.0.0.1:2380: bind: address already in use", panic));
+        assertEquals(List.of(panic), assertFindings("unknown-error", unknown).logTail());
+        assertFindings(
+                "port-in-use",
+                crashLooping(3, 1).logged("listen tcp 10.0.0.1:2380: bind: address already in use", panic));
     }
 
     @Test
-    void aMemberThatRunsWellIsNotDiagnosedByWhatItLoggedBefore() {
-        DiagnosisReport diagnosis = assertFound("", cluster().logged(ROLLED_BACK, SLOW, BOOTSTRAPPED, TIMED_OUT));
+    void diagnose_healthyMember_rulesOutOldLogLines() {
+        DiagnosisReport diagnosis = assertFindings("", cluster().logged(ROLLED_BACK, SLOW, BOOTSTRAPPED, TIMED_OUT));
 
         assertTrue(diagnosis.healthy());
         assertRuledOut("wiped rolled-back no-quorum slow-disk", "is healthy now", diagnosis);
     }
 
     @Test
-    void theLinesOfTheRunBeforeCountToo() {
-        assertFound("rolled-back", ended(3, 2).logged("starting").loggedBefore(ROLLED_BACK));
+    void diagnose_autoRestart_usesPreviousInvocation() {
+        assertFindings("rolled-back", crashLooping(3, 2).logged("starting").loggedBefore(ROLLED_BACK));
     }
 
     @Test
-    void anEmptyLogIsAWipedDirectoryOnlyWithoutASnapshotOfAnEarlierLife() {
-        DiskEvidence begun = disk(State.HOLDS_FILES, 1, OptionalLong.empty(), 50_000_000_000L);
-        assertMends("wiped", ended(3, 2).disk(begun).logged(WIPED));
+    void diagnose_emptyWal_isWipedOnlyWithoutSnapshot() {
+        DiskEvidence freshWal = disk(DirectoryState.NOT_EMPTY, 1, OptionalLong.empty(), 50_000_000_000L);
+        assertRecoverable("wiped", crashLooping(3, 2).disk(freshWal).logged(WIPED));
 
-        DiagnosisReport contradicted = assertFound("unknown-error", ended(3, 2).logged(WIPED));
+        DiagnosisReport contradicted =
+                assertFindings("unknown-error", crashLooping(3, 2).logged(WIPED));
         assertRuledOut("wiped", "snapshot at index 100", contradicted);
         assertFalse(contradicted.healthy());
     }
 
     @ParameterizedTest
     @EnumSource(names = {"EMPTY", "MISSING"})
-    void anEmptyDirectoryOfAKnownMemberIsProofWithoutALine(State state) {
-        FindingView cause = assertMends("wiped", ended(3, 1).disk(bare(state)));
+    void diagnose_knownMemberWithoutData_isWiped(DirectoryState state) {
+        FindingView cause = assertRecoverable("wiped", crashLooping(3, 1).disk(diskWithoutData(state)));
 
         assertTrue(cause.nextSteps().get(0).contains("findmnt --target /var/lib/etcd"));
     }
 
     @ParameterizedTest
     @EnumSource(names = {"EMPTY", "MISSING", "HOLDS_FILES"})
-    void aMemberWithoutDataIsWipedAndNeverToldToStartHoweverItWentDown(State state) {
+    void diagnose_wipedMember_neverSuggestsStart(DirectoryState state) {
         for (boolean quorum : List.of(true, false)) {
-            for (TestEvidence situation : List.of(
+            for (EvidenceFixture fixture : List.of(
                     down(STOPPED),
-                    down(STOPPED).keptDown(),
+                    down(STOPPED).stoppedForMaintenance(),
                     down(failed("signal", 9)),
                     down(failed("timeout", 0)),
                     down(failed("start-limit-hit", 1)),
                     down(failed("exit-code", 200)),
-                    ended(3, 1).logged(BOOTSTRAPPED),
-                    ended(3, 2).logged(UNKNOWN_FLAG))) {
+                    crashLooping(3, 1).logged(BOOTSTRAPPED),
+                    crashLooping(3, 2).logged(UNKNOWN_FLAG))) {
                 if (!quorum) {
-                    situation.cluster(DiagnosisTest::loseQuorum);
+                    fixture.cluster(DiagnosisTest::loseQuorum);
                 }
                 DiagnosisReport diagnosis =
-                        Diagnosis.of(situation.disk(bare(state)).evidence());
+                        Diagnosis.of(fixture.disk(diskWithoutData(state)).evidence());
 
                 assertEquals("wiped", cause(diagnosis).id(), diagnosis::toString);
                 assertEquals(RecoveryAdvice.RECOMMENDED, cause(diagnosis).recovery());
@@ -188,20 +191,20 @@ final class DiagnosisTest {
     }
 
     @Test
-    void aHostWithoutDataThatTheAgentNeverKnewIsNotToldToStartThroughTheAgent() {
-        TestEvidence unknown = down(STOPPED)
-                .disk(bare(State.EMPTY))
+    void diagnose_unknownHostWithoutData_omitsAgentStart() {
+        EvidenceFixture unknown = down(STOPPED)
+                .disk(diskWithoutData(DirectoryState.EMPTY))
                 .cluster(cluster -> cluster.noList().local(Optional.empty()));
 
-        assertFalse(steps(assertFound("stopped", unknown)).contains("etcd-agentctl start"));
-        assertTrue(steps(assertFound("stopped", down(STOPPED))).contains("etcd-agentctl start"));
+        assertFalse(steps(assertFindings("stopped", unknown)).contains("etcd-agentctl start"));
+        assertTrue(steps(assertFindings("stopped", down(STOPPED))).contains("etcd-agentctl start"));
     }
 
     @Test
-    void noStartIsAdvisedWhileTheAgentItselfKeepsStartingEtcd() {
-        assertFalse(
-                steps(assertFound("settings-rejected", ended(3, 2).restarting().logged(UNKNOWN_FLAG)))
-                        .contains("etcd-agentctl start"));
+    void diagnose_agentRetryingStart_omitsStart() {
+        assertFalse(steps(assertFindings(
+                        "settings-rejected", crashLooping(3, 2).restarting().logged(UNKNOWN_FLAG)))
+                .contains("etcd-agentctl start"));
     }
 
     private static void loseQuorum(SampleCluster cluster) {
@@ -215,9 +218,9 @@ final class DiagnosisTest {
     }
 
     @Test
-    void membersThatRejectTheAgentOrCannotBeReachedDoNotProveALostQuorum() {
+    void diagnose_unreachableMembers_doNotProveQuorumLoss() {
         for (Liveness liveness : List.of(Liveness.ALIVE, Liveness.UNKNOWN)) {
-            assertFound(
+            assertFindings(
                     "quorum-unknown",
                     cluster()
                             .logged(TIMED_OUT)
@@ -226,10 +229,10 @@ final class DiagnosisTest {
                                     .silent(3)));
         }
         // A refused login: they return their status, with a leader, but no key.
-        assertFound(
+        assertFindings(
                 "quorum-unknown",
                 cluster().cluster(cluster -> cluster.readFails(1).readFails(2).readFails(3)));
-        assertFound(
+        assertFindings(
                 "no-quorum",
                 cluster()
                         .cluster(cluster -> cluster.readFails(1)
@@ -244,46 +247,53 @@ final class DiagnosisTest {
                 UNKNOWN_FLAG,
                 "/bin/bash: line 1: /usr/local/bin/etcd: No such file or directory",
                 "2026-12-25 20:56:39.089448 I | etcdmain: etcd Version: 3.4.23\n2026-12-25 20:56:39.089841 C | etcdmain: new words",
-                BEGINS + "\n{\"level\":\"fatal\",\"msg\":\"new words\"}",
-                BEGINS + "\npanic: new words"
+                CONFIGURING_LINE + "\n{\"level\":\"fatal\",\"msg\":\"new words\"}",
+                CONFIGURING_LINE + "\npanic: new words"
             })
-    void anyExitBeforeTheDataIsOpenedIsBlamedOnSettingsOrHostAndQuoted(String log) {
+    void diagnose_exitBeforeDataOpened_isSettingsRejected(String log) {
         String[] lines = log.split("\n", -1);
 
-        FindingView cause = assertFound(
-                "settings-rejected", RecoveryAdvice.NOT_RECOMMENDED, ended(3, 1).logged(lines));
+        FindingView cause = assertFindings(
+                "settings-rejected",
+                RecoveryAdvice.NOT_RECOMMENDED,
+                crashLooping(3, 1).logged(lines));
 
         assertEquals(lines[lines.length - 1], cause.evidence());
     }
 
     @Test
-    void aCrashWhileLoadingPointsToTheDataAndAnExitAtAnUnknownStageToNothing() {
-        assertFound(
+    void diagnose_unknownCrash_dependsOnStartupStage() {
+        assertFindings(
                 "crashed-loading-data",
                 RecoveryAdvice.OPERATOR_DECISION,
-                ended(3, 2).logged(BEGINS, OPENS_DATA, "panic: new words"));
-        assertFound("unknown-error", ended(3, 2).logged(BEGINS, OPENS_DATA, RUNS, "panic: new words"));
-        assertFound("unknown-error", ended(3, 1).logged("{\"level\":\"fatal\",\"msg\":\"new words\"}"));
+                crashLooping(3, 2).logged(CONFIGURING_LINE, LOADING_DATA_LINE, "panic: new words"));
+        assertFindings(
+                "unknown-error",
+                crashLooping(3, 2).logged(CONFIGURING_LINE, LOADING_DATA_LINE, SERVER_START_LINE, "panic: new words"));
+        assertFindings("unknown-error", crashLooping(3, 1).logged("{\"level\":\"fatal\",\"msg\":\"new words\"}"));
     }
 
     @Test
-    void aBadSettingIsReportedBesideALostDisk() {
-        assertFound(
-                "wiped settings-rejected", ended(3, 2).disk(bare(State.EMPTY)).logged(UNKNOWN_FLAG));
+    void diagnose_badSettingAndLostDisk_reportsBoth() {
+        assertFindings(
+                "wiped settings-rejected",
+                crashLooping(3, 2).disk(diskWithoutData(DirectoryState.EMPTY)).logged(UNKNOWN_FLAG));
     }
 
     @Test
-    void aDataDirectoryThatCannotBeCreatedIsNotToBeGivenAway() {
+    void diagnose_uncreatableDataDirectory_omitsChown() {
         String line =
                 "2026-12-25 20:56:39.089841 C | etcdmain: cannot access data directory: mkdir m1.etcd: permission denied";
-        TestEvidence situation = ended(3, 1).disk(bare(State.MISSING)).logged(BEGINS, OPENS_DATA, line);
-        assertFound("wiped data-dir-missing", situation);
+        EvidenceFixture fixture = crashLooping(3, 1)
+                .disk(diskWithoutData(DirectoryState.MISSING))
+                .logged(CONFIGURING_LINE, LOADING_DATA_LINE, line);
+        assertFindings("wiped data-dir-missing", fixture);
 
-        DiagnosisReport diagnosis = assertFound("data-dir-not-set", situation.setting("data-dir", ""));
+        DiagnosisReport diagnosis = assertFindings("data-dir-not-set", fixture.setting("data-dir", ""));
 
         assertEquals(
                 diagnosis,
-                NextStartDiagnosis.add(
+                NextStartDiagnosis.merge(
                         diagnosis,
                         PreflightReport.of(
                                 new PreflightFinding(PreflightFinding.Kind.NO_DATA, "No data.", "Recover it"))));
@@ -292,10 +302,15 @@ final class DiagnosisTest {
     }
 
     @Test
-    void v2DataEndsTheRolloutFirstAndIsNoMatterForRecovery() {
-        DiagnosisReport diagnosis = assertFound(
+    void diagnose_v2Data_suggestsAbortingRollout() {
+        DiagnosisReport diagnosis = assertFindings(
                 "v2-leftovers",
-                ended(3, 2).logged(BEGINS, OPENS_DATA, RUNS, "panic: detected disallowed v2 WAL for stage"));
+                crashLooping(3, 2)
+                        .logged(
+                                CONFIGURING_LINE,
+                                LOADING_DATA_LINE,
+                                SERVER_START_LINE,
+                                "panic: detected disallowed v2 WAL for stage"));
 
         assertEquals(RecoveryAdvice.NOT_RECOMMENDED, cause(diagnosis).recovery());
         assertInOrder(steps(diagnosis), "etcd-agentctl rollout abort", "etcd-agentctl start");
@@ -303,49 +318,57 @@ final class DiagnosisTest {
     }
 
     @Test
-    void linesFromBeforeALaterStartOrAMembershipChangeAreNoEvidence() {
-        assertFound("settings-rejected", ended(3, 2).logged(BEGINS, OPENS_DATA, RUNS, ROLLED_BACK, UNKNOWN_FLAG));
-        assertFound("settings-rejected", ended(3, 2).loggedBefore(ROLLED_BACK).logged(UNKNOWN_FLAG));
-        assertFound(
+    void diagnose_ignoresLinesBeforeRestartOrMemberChange() {
+        assertFindings(
+                "settings-rejected",
+                crashLooping(3, 2)
+                        .logged(CONFIGURING_LINE, LOADING_DATA_LINE, SERVER_START_LINE, ROLLED_BACK, UNKNOWN_FLAG));
+        assertFindings(
+                "settings-rejected",
+                crashLooping(3, 2).loggedBefore(ROLLED_BACK).logged(UNKNOWN_FLAG));
+        assertFindings(
                 "",
-                ended(3, 1).loggedBefore(BEGINS, "bind: address already in use").logged(BEGINS, OPENS_DATA));
+                crashLooping(3, 1)
+                        .loggedBefore(CONFIGURING_LINE, "bind: address already in use")
+                        .logged(CONFIGURING_LINE, LOADING_DATA_LINE));
 
         String mismatch = "request cluster ID mismatch";
         String added = "{\"level\":\"info\",\"msg\":\"added member\"}";
-        assertFound(
+        assertFindings(
                 "cluster-id-mismatch",
                 cluster().cluster(cluster -> cluster.silent(3, Liveness.ALIVE)).logged(added, mismatch));
-        assertFound(
+        assertFindings(
                 "",
                 cluster().cluster(cluster -> cluster.silent(3, Liveness.ALIVE)).logged(mismatch, added));
     }
 
     @Test
-    void oldLinesAboutOtherMembersDoNotHideALostQuorum() {
-        TestEvidence survivor = cluster()
+    void diagnose_stalePeerErrors_doNotHideQuorumLoss() {
+        EvidenceFixture survivor = cluster()
                 .cluster(cluster -> cluster.readFails(1).silent(2).silent(3).alarmsUnread())
                 .logged("request cluster ID mismatch", "alarm CORRUPT raised by peer 1", SLOW);
 
-        assertFound("no-quorum", survivor);
-        assertFound("", cluster().cluster(cluster -> cluster.silent(3)).logged("remote error: tls: bad certificate"));
+        assertFindings("no-quorum", survivor);
+        assertFindings(
+                "", cluster().cluster(cluster -> cluster.silent(3)).logged("remote error: tls: bad certificate"));
     }
 
     /** That is how 3.4 logs under systemd by default. */
     @Test
-    void messagesWithoutALevelShowHowFarEtcdGot() {
-        String begins = "etcd Version: 3.4.23";
+    void diagnose_bareMessages_detectsStartupStage() {
+        String versionLine = "etcd Version: 3.4.23";
         String exited = "etcd.service: Failed with result 'exit-code'.";
         assertEquals(
                 "new words",
-                cause(assertFound("settings-rejected", ended(3, 1).logged(begins, "new words", exited)))
+                cause(assertFindings("settings-rejected", crashLooping(3, 1).logged(versionLine, "new words", exited)))
                         .evidence());
-        assertFound("unknown-error", ended(3, 1).logged(begins, "name = m1", "new words"));
-        assertFound("crashed-loading-data", ended(3, 2).logged(begins, "name = m1", "panic: new words"));
-        assertFound(
+        assertFindings("unknown-error", crashLooping(3, 1).logged(versionLine, "name = m1", "new words"));
+        assertFindings("crashed-loading-data", crashLooping(3, 2).logged(versionLine, "name = m1", "panic: new words"));
+        assertFindings(
                 "unknown-error",
-                ended(3, 1)
+                crashLooping(3, 1)
                         .logged(Collections.nCopies(50, "the end of a long log").toArray(String[]::new)));
-        assertFound(
+        assertFindings(
                 "",
                 cluster()
                         .cluster(cluster -> cluster.silent(3, Liveness.ALIVE))
@@ -353,7 +376,7 @@ final class DiagnosisTest {
     }
 
     @Test
-    void whatBlocksARecoveryIsResolvedFirst() {
+    void nextSteps_resolveRecoveryBlockersFirst() {
         String remove = "etcdctl member remove ";
         assertInOrder(
                 stepsForLostDisk(cluster -> cluster.alarm(2, "NOSPACE")),
@@ -370,10 +393,10 @@ final class DiagnosisTest {
     }
 
     @Test
-    void aLostDiskAndARolledBackMemberDoNotWaitForEachOther() {
+    void nextSteps_lostDiskAndRollback_avoidDeadlock() {
         assertTrue(stepsForLostDisk(cluster -> cluster.rolledBack(3)).contains(RollbackDetector.ACCEPT_COMMAND));
 
-        String steps = steps(assertFound(
+        String steps = steps(assertFindings(
                 "rolled-back",
                 down(RUNNING).cluster(cluster -> cluster.alive(1).rolledBack(1).silent(3))));
         assertTrue(steps.contains(RollbackDetector.ACCEPT_COMMAND), steps);
@@ -381,8 +404,9 @@ final class DiagnosisTest {
     }
 
     private static String stepsForLostDisk(Consumer<SampleCluster> secondProblem) {
-        TestEvidence situation = down(STOPPED).disk(bare(State.EMPTY)).cluster(secondProblem);
-        return String.join("\n", cause(Diagnosis.of(situation.evidence())).nextSteps());
+        EvidenceFixture fixture =
+                down(STOPPED).disk(diskWithoutData(DirectoryState.EMPTY)).cluster(secondProblem);
+        return String.join("\n", cause(Diagnosis.of(fixture.evidence())).nextSteps());
     }
 
     private static void assertInOrder(String text, String... parts) {
@@ -394,84 +418,97 @@ final class DiagnosisTest {
     }
 
     @Test
-    void aPanicIsNoRolledBackDiskWhereTheDataIsGoneOrOfAnotherMember() {
-        TestEvidence gone = ended(3, 2).disk(bare(State.EMPTY)).logged(ROLLED_BACK);
-        assertRuledOut("rolled-back", "is empty", assertFound("wiped", gone));
+    void diagnose_panicWithMissingOrWrongData_isNotRollback() {
+        EvidenceFixture emptyDisk =
+                crashLooping(3, 2).disk(diskWithoutData(DirectoryState.EMPTY)).logged(ROLLED_BACK);
+        assertRuledOut("rolled-back", "is empty", assertFindings("wiped", emptyDisk));
 
         String mismatch = "2026-11-27 00:57:49.172878 E | rafthttp: streaming request ignored (ID mismatch got"
                 + " e60c2dacf6237ebd want 49518cbdcf640e60)";
-        assertFound(
+        assertFindings(
                 "member-id-mismatch",
                 RecoveryAdvice.OPERATOR_DECISION,
-                ended(3, 2).logged(mismatch, ROLLED_BACK));
+                crashLooping(3, 2).logged(mismatch, ROLLED_BACK));
     }
 
     @Test
-    void whatIsNotKnownKeepsRecoveryFromActingByItself() {
-        TestEvidence unseen = ended(3, 2).diskUnknown().logged(ROLLED_BACK);
+    void diagnose_unknownDiskState_requiresOperatorDecision() {
+        EvidenceFixture unknownDisk = crashLooping(3, 2).diskUnknown().logged(ROLLED_BACK);
 
-        FindingView cause = assertFound("rolled-back", RecoveryAdvice.OPERATOR_DECISION, unseen);
+        FindingView cause = assertFindings("rolled-back", RecoveryAdvice.OPERATOR_DECISION, unknownDisk);
 
         assertTrue(cause.reasons().toString().contains("Not known: "), cause::toString);
     }
 
     @Test
-    void aMemberIsRemovedOnlyIfAQuorumSaysSo() {
-        assertMends("removed", ended(3, 0).cluster(seen -> seen.removed(1)).logged(REMOVED));
-        assertMends("removed", ended(3, 0).cluster(seen -> seen.removed(1)));
+    void diagnose_removal_requiresQuorumConfirmation() {
+        assertRecoverable(
+                "removed",
+                crashLooping(3, 0).cluster(cluster -> cluster.removed(1)).logged(REMOVED));
+        assertRecoverable("removed", crashLooping(3, 0).cluster(cluster -> cluster.removed(1)));
         assertRuledOut(
                 "removed",
                 "is on the member list",
-                assertFound("", ended(3, 0).logged(REMOVED, "{\"level\":\"info\",\"msg\":\"removed member\"}")));
+                assertFindings(
+                        "", crashLooping(3, 0).logged(REMOVED, "{\"level\":\"info\",\"msg\":\"removed member\"}")));
         assertRuledOut(
-                "removed", "is on the member list", assertFound("", ended(3, 0).logged(REMOVED)));
-        assertFound(
+                "removed",
+                "is on the member list",
+                assertFindings("", crashLooping(3, 0).logged(REMOVED)));
+        assertFindings(
                 "removed",
                 RecoveryAdvice.OPERATOR_DECISION,
-                ended(3, 0)
-                        .cluster(seen -> seen.removed(1).listAge(Duration.ofMinutes(5)))
+                crashLooping(3, 0)
+                        .cluster(cluster -> cluster.removed(1).listAge(Duration.ofMinutes(5)))
                         .logged(REMOVED));
     }
 
     /** etcd exits with status 0. If nobody starts it again, the unit looks as if it had been stopped. */
     @Test
-    void theCauseComesBeforeWhatFollowsFromIt() {
-        assertFound("removed", down(STOPPED).cluster(seen -> seen.removed(1)).logged(REMOVED));
+    void diagnose_removedMember_isNotReportedAsStopped() {
+        assertFindings(
+                "removed", down(STOPPED).cluster(cluster -> cluster.removed(1)).logged(REMOVED));
     }
 
     @Test
-    void aMemberStartedAsNewIsMended() {
-        assertMends("wiped", ended(3, 1).disk(bare(State.HOLDS_FILES)).logged(BOOTSTRAPPED));
+    void diagnose_alreadyBootstrapped_recommendsRecovery() {
+        assertRecoverable(
+                "wiped",
+                crashLooping(3, 1)
+                        .disk(diskWithoutData(DirectoryState.NOT_EMPTY))
+                        .logged(BOOTSTRAPPED));
         // Its volume has been mounted since.
         assertRuledOut(
                 "wiped",
                 "snapshot at index 100",
-                Diagnosis.of(ended(3, 1).logged(BOOTSTRAPPED).evidence()));
+                Diagnosis.of(crashLooping(3, 1).logged(BOOTSTRAPPED).evidence()));
     }
 
     @Test
-    void withoutAQuorumOfTheOthersTheOthersComeFirst() {
-        DiagnosisReport diagnosis = assertFound(
+    void nextSteps_noQuorum_suggestRebuildBeforeRecover() {
+        DiagnosisReport diagnosis = assertFindings(
                 "rolled-back no-quorum",
-                ended(3, 2).cluster(seen -> seen.silent(2).readFails(3)).logged(ROLLED_BACK));
+                crashLooping(3, 2)
+                        .cluster(cluster -> cluster.silent(2).readFails(3))
+                        .logged(ROLLED_BACK));
 
         assertInOrder(
                 cause(diagnosis).nextSteps().toString(), "etcd-agentctl rebuild --dry-run", "etcd-agentctl recover");
     }
 
     @Test
-    void theOnlyMemberIsLeftToAHuman() {
+    void nextSteps_singleMember_suggestBackupRestore() {
         FindingView cause =
-                cause(assertFound("rolled-back no-quorum", ended(1, 2).logged(ROLLED_BACK)));
+                cause(assertFindings("rolled-back no-quorum", crashLooping(1, 2).logged(ROLLED_BACK)));
 
         assertTrue(cause.nextSteps().toString().contains("etcd-agentctl rebuild --backup"), cause::toString);
     }
 
     @Test
-    void noQuorumIsToldByWhoAnswersAndNotByALine() {
-        DiagnosisReport diagnosis = assertFound(
+    void diagnose_quorumLoss_needsNoLogLine() {
+        DiagnosisReport diagnosis = assertFindings(
                 "no-quorum",
-                cluster().cluster(seen -> seen.readFails(1).silent(2).silent(3)));
+                cluster().cluster(cluster -> cluster.readFails(1).silent(2).silent(3)));
 
         assertTrue(
                 cause(diagnosis).reasons().toString().contains("m2 (8000000000000002) is down"), diagnosis::toString);
@@ -479,39 +516,41 @@ final class DiagnosisTest {
     }
 
     @Test
-    void howTheUnitCameToBeDownIsTold() {
-        assertFound(
+    void diagnose_unitDown_reportsUnitState() {
+        assertFindings(
                 "stopped-for-maintenance",
                 RecoveryAdvice.NOT_RECOMMENDED,
-                down(STOPPED).keptDown());
-        assertFound("stopped", down(STOPPED));
-        assertFound("killed", down(failed("signal", 9)));
-        assertFound("killed", down(failed("oom-kill", 9)));
-        assertFound("", down(failed("signal", 6)));
-        assertFound("start-timed-out", down(failed("timeout", 0)));
-        assertFound("start-limit", down(failed("start-limit-hit", 1)));
-        assertFound("unit-masked", down(STOPPED).noUnit("etcd.service is masked, so it could not be started"));
-        assertFound("unit-unusable", down(STOPPED).noUnit("systemd has no unit etcd.service: name the one"));
+                down(STOPPED).stoppedForMaintenance());
+        assertFindings("stopped", down(STOPPED));
+        assertFindings("killed", down(failed("signal", 9)));
+        assertFindings("killed", down(failed("oom-kill", 9)));
+        assertFindings("", down(failed("signal", 6)));
+        assertFindings("start-timed-out", down(failed("timeout", 0)));
+        assertFindings("start-limit", down(failed("start-limit-hit", 1)));
+        assertFindings("unit-masked", down(STOPPED).noUnit("etcd.service is masked, so it could not be started"));
+        assertFindings("unit-unusable", down(STOPPED).noUnit("systemd has no unit etcd.service: name the one"));
     }
 
     @Test
-    void alarmsAreToldAsLongAsTheyStand() {
+    void diagnose_alarm_isReportedOnlyWhileActive() {
         String line = "2026-11-27 00:59:40.457281 W | etcdserver: alarm NOSPACE raised by peer 4e91fe4fadad35e";
 
-        assertFound("no-space", cluster().cluster(seen -> seen.alarm(2, "NOSPACE")));
-        assertFound("no-space", cluster().cluster(SampleCluster::alarmsUnread).logged(line));
+        assertFindings("no-space", cluster().cluster(cluster -> cluster.alarm(2, "NOSPACE")));
+        assertFindings(
+                "no-space", cluster().cluster(SampleCluster::alarmsUnread).logged(line));
         assertRuledOut(
                 "no-space",
                 "The alarm NOSPACE is not active now.",
-                assertFound("", cluster().logged(line)));
-        FindingView corrupt = cause(assertFound("corrupt", cluster().cluster(seen -> seen.alarm(0, "CORRUPT"))));
+                assertFindings("", cluster().logged(line)));
+        FindingView corrupt =
+                cause(assertFindings("corrupt", cluster().cluster(cluster -> cluster.alarm(0, "CORRUPT"))));
         assertTrue(corrupt.reasons().toString().contains("does not say which one"), corrupt::toString);
     }
 
     @Test
-    void anotherClusterAtTheEndpointIsTold() {
-        TestEvidence stray = cluster().cluster(seen -> seen.servedBy(SampleCluster.id(9), new ClusterId(5)));
-        assertTrue(steps(assertFound("stray-member", stray)).contains("recover --override data-unusable"));
+    void diagnose_otherClusterAtEndpoint_isReported() {
+        EvidenceFixture stray = cluster().cluster(cluster -> cluster.servedBy(SampleCluster.id(9), new ClusterId(5)));
+        assertTrue(steps(assertFindings("stray-member", stray)).contains("recover --override data-unusable"));
 
         // Without a quorum of the recorded cluster, this host may be the one to keep.
         DiagnosisReport undecided =
@@ -520,44 +559,44 @@ final class DiagnosisTest {
     }
 
     @Test
-    void anExpiredCertificateIsToldBeforeAnybodyComplains() {
-        assertFound("certificate-expired", cluster().certificate(TestEvidence.NOW.minusSeconds(1)));
-        assertFound("", cluster().certificate(TestEvidence.NOW.plusSeconds(9)));
+    void diagnose_expiredCertificate_needsNoLogLine() {
+        assertFindings("certificate-expired", cluster().certificate(EvidenceFixture.NOW.minusSeconds(1)));
+        assertFindings("", cluster().certificate(EvidenceFixture.NOW.plusSeconds(9)));
     }
 
     @Test
-    void aRollbackThatEtcdDoesNotNoticeIsToldAlthoughEtcdRuns() {
-        FindingView cause = assertMends("rolled-back", cluster().cluster(seen -> seen.rolledBack(1)));
+    void diagnose_rollbackOfRunningMember_isReported() {
+        FindingView cause = assertRecoverable("rolled-back", cluster().cluster(cluster -> cluster.rolledBack(1)));
 
         assertNull(cause.evidence());
         assertTrue(cause.reasons().contains("m1 (8000000000000001) was rolled back."), cause::toString);
         // Another member's rollback is reported by its own agent.
-        assertFound("", cluster().cluster(seen -> seen.rolledBack(2)));
+        assertFindings("", cluster().cluster(cluster -> cluster.rolledBack(2)));
     }
 
     @Test
-    void aLogThatCouldNotBeReadProvesNothing() {
-        assertFound("", ended(3, 1).mark(7, 900));
-        assertFound("data-unreadable", ended(3, 1).disk(bare(State.UNREADABLE)));
+    void diagnose_unreadableWal_isNotRollback() {
+        assertFindings("", crashLooping(3, 1).mark(7, 900));
+        assertFindings("data-unreadable", crashLooping(3, 1).disk(diskWithoutData(DirectoryState.UNREADABLE)));
     }
 
     @Test
-    void aFullDiskIsNoMatterForRecovery() {
-        assertFound(
+    void diagnose_fullDisk_doesNotRecommendRecovery() {
+        assertFindings(
                 "disk-full",
                 RecoveryAdvice.NOT_RECOMMENDED,
-                ended(3, 1)
-                        .disk(disk(State.HOLDS_FILES, 3, OptionalLong.of(100), 1_000_000))
+                crashLooping(3, 1)
+                        .disk(disk(DirectoryState.NOT_EMPTY, 3, OptionalLong.of(100), 1_000_000))
                         .logged("etcdserver: write /var/lib/etcd/member/snap/db: no space left on device"));
     }
 
     @Test
-    void whatNobodyKnowsIsToldWithTheLastTenLines() {
+    void diagnose_unknownCause_includesLogTail() {
         String[] lines = IntStream.rangeClosed(1, 30)
                 .mapToObj(number -> "2026-11-27 01:00:00.000000 I | line " + number)
                 .toArray(String[]::new);
 
-        DiagnosisReport diagnosis = assertFound("", ended(3, 1).logged(lines));
+        DiagnosisReport diagnosis = assertFindings("", crashLooping(3, 1).logged(lines));
 
         assertFalse(diagnosis.healthy());
         assertEquals(20, diagnosis.logTail().size());
@@ -566,15 +605,16 @@ final class DiagnosisTest {
     }
 
     @Test
-    void aMemberThatWasAddedAndNeverJoinedIsTold() {
-        assertFound("member-not-started", cluster().cluster(seen -> seen.unstarted(4, false)));
+    void diagnose_unstartedMember_isReported() {
+        assertFindings("member-not-started", cluster().cluster(cluster -> cluster.unstarted(4, false)));
     }
 
     @Test
-    void aQuotedLineObeysNoTerminalAndKeepsWhatTells() {
-        String evil = "\u001b[2J\u202e\ud83d\ude00" + "x".repeat(3000) + ROLLED_BACK + "y".repeat(3000);
+    void diagnose_hostileLogLine_isSanitizedAndTruncated() {
+        String hostileLine = "\u001b[2J\u202e\ud83d\ude00" + "x".repeat(3000) + ROLLED_BACK + "y".repeat(3000);
 
-        DiagnosisReport diagnosis = assertFound("rolled-back", ended(3, 2).logged(evil));
+        DiagnosisReport diagnosis =
+                assertFindings("rolled-back", crashLooping(3, 2).logged(hostileLine));
 
         String quoted = Objects.requireNonNull(cause(diagnosis).evidence());
         assertTrue(quoted.contains("tocommit(16152654) is out of range [lastIndex(16061986)]"), quoted);
@@ -585,12 +625,12 @@ final class DiagnosisTest {
     }
 
     /** Three members, all healthy. */
-    private static TestEvidence cluster() {
-        return TestEvidence.of(3);
+    private static EvidenceFixture cluster() {
+        return EvidenceFixture.of(3);
     }
 
-    private static TestEvidence down(UnitState unit) {
-        return TestEvidence.down(3, unit);
+    private static EvidenceFixture down(UnitState unit) {
+        return EvidenceFixture.down(3, unit);
     }
 
     private static UnitState failed(String result, int status) {
@@ -602,8 +642,8 @@ final class DiagnosisTest {
     }
 
     /** Exactly these failures must be found, the most severe first. */
-    private static DiagnosisReport assertFound(String ids, TestEvidence seen) {
-        DiagnosisReport diagnosis = Diagnosis.of(seen.evidence());
+    private static DiagnosisReport assertFindings(String ids, EvidenceFixture fixture) {
+        DiagnosisReport diagnosis = Diagnosis.of(fixture.evidence());
         assertEquals(
                 ids,
                 diagnosis.findings().stream().map(FindingView::id).collect(Collectors.joining(" ")),
@@ -611,19 +651,19 @@ final class DiagnosisTest {
         return diagnosis;
     }
 
-    private static FindingView assertFound(String ids, RecoveryAdvice recovery, TestEvidence seen) {
-        FindingView cause = cause(assertFound(ids, seen));
+    private static FindingView assertFindings(String ids, RecoveryAdvice recovery, EvidenceFixture fixture) {
+        FindingView cause = cause(assertFindings(ids, fixture));
         assertEquals(recovery, cause.recovery(), cause::toString);
         return cause;
     }
 
-    private static FindingView assertMends(String ids, TestEvidence seen) {
-        return assertFound(ids, RecoveryAdvice.RECOMMENDED, seen);
+    private static FindingView assertRecoverable(String ids, EvidenceFixture fixture) {
+        return assertFindings(ids, RecoveryAdvice.RECOMMENDED, fixture);
     }
 
-    private static void assertRuledOut(String ids, String why, DiagnosisReport diagnosis) {
+    private static void assertRuledOut(String ids, String expectedReason, DiagnosisReport diagnosis) {
         assertEquals(ids, diagnosis.ruledOut().stream().map(RuledOutView::id).collect(Collectors.joining(" ")));
         String reason = diagnosis.ruledOut().get(0).reason();
-        assertTrue(reason.contains(why), reason);
+        assertTrue(reason.contains(expectedReason), reason);
     }
 }

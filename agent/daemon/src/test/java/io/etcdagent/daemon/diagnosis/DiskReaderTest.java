@@ -5,7 +5,7 @@ import static org.junit.jupiter.api.Assertions.assertNotSame;
 import static org.junit.jupiter.api.Assertions.assertSame;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import io.etcdagent.daemon.diagnosis.DiskEvidence.State;
+import io.etcdagent.daemon.diagnosis.DiskEvidence.DirectoryState;
 import io.etcdagent.daemon.discovery.EtcdSettings;
 import io.etcdagent.daemon.discovery.LocalMember;
 import io.etcdagent.daemon.etcd.ClusterId;
@@ -50,9 +50,9 @@ import org.junit.jupiter.api.io.TempDir;
  */
 final class DiskReaderTest {
 
-    private static final MemberId OWN = SampleCluster.id(1);
+    private static final MemberId LOCAL_ID = SampleCluster.id(1);
     private static final long TERM = 7;
-    private static final int LAST = 20;
+    private static final int LAST_INDEX = 20;
 
     @TempDir
     Path directory;
@@ -61,7 +61,7 @@ final class DiskReaderTest {
     private Path segment = Path.of("");
 
     /** How often the time was asked for. */
-    private int asked;
+    private int clockReads;
 
     private static LocalMember member(Path data) {
         return new LocalMember(
@@ -80,23 +80,23 @@ final class DiskReaderTest {
     }
 
     @Test
-    void whatIsNotThereIsMissingAndWhatHoldsNothingIsEmpty() {
-        assertEquals(State.MISSING, read(directory.resolve("none")).state());
-        assertEquals(State.EMPTY, read(directory).state());
+    void read_distinguishesMissingFromEmptyDirectory() {
+        assertEquals(DirectoryState.MISSING, read(directory.resolve("none")).state());
+        assertEquals(DirectoryState.EMPTY, read(directory).state());
         assertTrue(read(directory).freeBytes().isPresent());
     }
 
     @Test
-    void filesOfSomebodyElseAreNoMember() throws IOException {
+    void read_unrelatedFiles_areNotMemberData() throws IOException {
         Files.createFile(directory.resolve("lost+found"));
-        DiskEvidence seen = read(directory);
-        assertEquals(State.HOLDS_FILES, seen.state());
-        assertTrue(DiskEvidence.dataPresent(TestEvidence.of(3).disk(seen).evidence())
-                .fails());
+        DiskEvidence disk = read(directory);
+        assertEquals(DirectoryState.NOT_EMPTY, disk.state());
+        assertTrue(DiskEvidence.dataPresent(EvidenceFixture.of(3).disk(disk).evidence())
+                .unmet());
     }
 
     @Test
-    void aMemberIsKnownByTheNamesOfItsFiles() throws IOException {
+    void read_detectsMemberDataByFileNames() throws IOException {
         Path wal = Files.createDirectories(directory.resolve("member/wal"));
         Path snap = Files.createDirectories(directory.resolve("member/snap"));
         Files.createFile(wal.resolve("0000000000000000-0000000000000000.wal"));
@@ -106,55 +106,55 @@ final class DiskReaderTest {
         Files.createFile(snap.resolve("0000000000000002-00000000000186a1.snap"));
         Files.createFile(snap.resolve("0000000000000003-000000000000000a.snap"));
         Files.createFile(snap.resolve("0000000000000003-0000000000ffffff.snap.broken"));
-        DiskEvidence seen = read(directory);
-        assertEquals(2, seen.segments());
-        assertTrue(seen.backend());
-        assertEquals(OptionalLong.of(100_001), seen.snapshotIndex());
-        assertTrue(DiskEvidence.dataPresent(TestEvidence.of(3).disk(seen).evidence())
-                .holds());
+        DiskEvidence disk = read(directory);
+        assertEquals(2, disk.segments());
+        assertTrue(disk.databaseExists());
+        assertEquals(OptionalLong.of(100_001), disk.snapshotIndex());
+        assertTrue(DiskEvidence.dataPresent(EvidenceFixture.of(3).disk(disk).evidence())
+                .met());
     }
 
     // ---- what the log means ----
 
     /** Writes a log with committed entries of one term. */
-    private void writeLog(MemberId member, ClusterId cluster) throws IOException {
+    private void writeWal(MemberId member, ClusterId cluster) throws IOException {
         Files.createDirectories(directory.resolve("member/snap"));
-        WalFiles log = new WalFiles(directory.resolve("member/wal"), member.value(), cluster.value());
-        for (int index = 1; index <= LAST; index++) {
-            log.put(index, TERM, "key" + index).state(TERM, member.value(), index);
+        WalFiles wal = new WalFiles(directory.resolve("member/wal"), member.value(), cluster.value());
+        for (int index = 1; index <= LAST_INDEX; index++) {
+            wal.put(index, TERM, "key" + index).state(TERM, member.value(), index);
         }
-        log.save(4096);
-        segment = log.file();
+        wal.save(4096);
+        segment = wal.file();
     }
 
-    private void writeLog() throws IOException {
-        writeLog(OWN, SampleCluster.CLUSTER);
+    private void writeWal() throws IOException {
+        writeWal(LOCAL_ID, SampleCluster.CLUSTER);
     }
 
-    private void damage(Consumer<byte[]> change) throws IOException {
-        byte[] log = Files.readAllBytes(segment);
-        change.accept(log);
-        Files.write(segment, log);
+    private void corruptSegment(Consumer<byte[]> mutation) throws IOException {
+        byte[] wal = Files.readAllBytes(segment);
+        mutation.accept(wal);
+        Files.write(segment, wal);
     }
 
     /** The diagnosis of a member that was stopped. Agents have seen its log reach up to that entry. */
-    private DiagnosisReport diagnosis(long reached) {
-        Evidence seen = TestEvidence.down(3, TestEvidence.unit(ActiveState.INACTIVE, "dead", "success", 0, 0))
-                .mark(TERM, reached)
+    private DiagnosisReport diagnosis(long highWaterIndex) {
+        Evidence evidence = EvidenceFixture.down(3, EvidenceFixture.unit(ActiveState.INACTIVE, "dead", "success", 0, 0))
+                .mark(TERM, highWaterIndex)
                 .evidence();
         return new Diagnostics(
-                        seen.node(),
+                        evidence.node(),
                         new TestUnit(),
-                        seen::check,
+                        evidence::observation,
                         () -> Optional.of(member(directory)),
                         Optional::empty,
                         new DiskReader(LockTable.ofKernel(), System::nanoTime),
-                        seen::highWater)
+                        evidence::highWaterMarks)
                 .get();
     }
 
     /** Exactly these failures must be found, the most severe first, and one of them for such a reason. */
-    private static FindingView assertFound(String ids, String reason, DiagnosisReport diagnosis) {
+    private static FindingView assertFindings(String ids, String reason, DiagnosisReport diagnosis) {
         assertEquals(
                 ids,
                 diagnosis.findings().stream().map(FindingView::id).collect(Collectors.joining(" ")),
@@ -162,94 +162,97 @@ final class DiskReaderTest {
         assertTrue(
                 diagnosis.findings().stream()
                         .flatMap(finding -> finding.reasons().stream())
-                        .anyMatch(told -> told.matches(reason + ".*")),
+                        .anyMatch(actual -> actual.matches(reason + ".*")),
                 diagnosis::toString);
         return diagnosis.findings().get(0);
     }
 
     @Test
-    void aMemberThatWasOnlyStoppedHasNothingWrongWithItsLog() throws IOException {
-        writeLog();
-        DiagnosisReport diagnosis = diagnosis(LAST);
-        assertFound("stopped", "", diagnosis);
+    void diagnose_stoppedMember_findsNoWalProblem() throws IOException {
+        writeWal();
+        DiagnosisReport diagnosis = diagnosis(LAST_INDEX);
+        assertFindings("stopped", "", diagnosis);
         assertEquals(List.of(), diagnosis.skippedChecks());
     }
 
     @Test
-    void anOlderDiskIsToldBeforeEtcdIsStartedOnIt() throws IOException {
-        writeLog();
-        FindingView cause = assertFound(
+    void diagnose_walBehindHighWaterMark_isRolledBack() throws IOException {
+        writeWal();
+        FindingView cause = assertFindings(
                 "rolled-back",
                 "Its log on the disk ends with entry 20 of term 7, but had entry 21 ",
-                diagnosis(LAST + 1));
+                diagnosis(LAST_INDEX + 1));
         assertEquals(RecoveryAdvice.RECOMMENDED, cause.recovery());
         assertTrue(cause.reasons().toString().contains(" has 50000."), cause::toString);
     }
 
     @Test
-    void aDamagedLogIsToldWithThePlace() throws IOException {
-        writeLog();
-        damage(log -> log[new String(log, StandardCharsets.ISO_8859_1).indexOf("key2")] ^= 1);
-        FindingView cause = assertFound(
+    void diagnose_corruptWal_reportsPosition() throws IOException {
+        writeWal();
+        corruptSegment(wal -> wal[new String(wal, StandardCharsets.ISO_8859_1).indexOf("key2")] ^= 1);
+        FindingView cause = assertFindings(
                 "wal-corrupt",
                 "Its log on the disk is damaged: .*" + segment.getFileName() + ": at byte \\d+: ",
-                diagnosis(LAST));
+                diagnosis(LAST_INDEX));
         assertEquals(RecoveryAdvice.RECOMMENDED, cause.recovery());
         Files.write(segment, new byte[0]);
-        assertFound("wal-corrupt", "Its log on the disk is damaged: ", diagnosis(LAST));
+        assertFindings("wal-corrupt", "Its log on the disk is damaged: ", diagnosis(LAST_INDEX));
     }
 
     /** Some sectors reached the disk, but those after them did not. */
     @Test
-    void aTornEndIsNoDamageButWhatItTookIsMissed() throws IOException {
-        writeLog();
-        damage(log -> Arrays.fill(log, 512, log.length, (byte) 0));
-        assertFound("rolled-back", "Its log on the disk ends with entry ", diagnosis(LAST));
+    void diagnose_tornWalTail_isRollbackNotCorruption() throws IOException {
+        writeWal();
+        corruptSegment(wal -> Arrays.fill(wal, 512, wal.length, (byte) 0));
+        assertFindings("rolled-back", "Its log on the disk ends with entry ", diagnosis(LAST_INDEX));
     }
 
     @Test
-    void aMissingSegmentIsTold() throws IOException {
-        writeLog();
+    void diagnose_missingSegment_isReported() throws IOException {
+        writeWal();
         Files.move(segment, segment.resolveSibling("0000000000000001-00000000000fffff.wal"));
-        assertFound("wal-missing", "Its log on the disk is incomplete: .*the log begins with entry ", diagnosis(LAST));
+        assertFindings(
+                "wal-missing",
+                "Its log on the disk is incomplete: .*the log begins with entry ",
+                diagnosis(LAST_INDEX));
     }
 
     @Test
-    void theLogOfAnotherClusterOrMemberIsKnown() throws IOException {
-        writeLog(OWN, new ClusterId(5));
-        assertFound(
+    void diagnose_walOfOtherClusterOrMember_isReported() throws IOException {
+        writeWal(LOCAL_ID, new ClusterId(5));
+        assertFindings(
                 "stray-member",
                 "The log on the disk belongs to cluster 5, but the cluster that answers is " + SampleCluster.CLUSTER,
-                diagnosis(LAST));
-        writeLog(SampleCluster.id(2), SampleCluster.CLUSTER);
-        assertFound("member-id-mismatch", "The log on the disk belongs to member m2 ", diagnosis(LAST));
+                diagnosis(LAST_INDEX));
+        writeWal(SampleCluster.id(2), SampleCluster.CLUSTER);
+        assertFindings("member-id-mismatch", "The log on the disk belongs to member m2 ", diagnosis(LAST_INDEX));
     }
 
     @Test
-    void aSegmentThatCannotBeOpenedProvesNothingAndIsTold() throws IOException {
-        writeLog();
+    void diagnose_unreadableSegment_skipsWalCheck() throws IOException {
+        writeWal();
         Files.delete(segment);
         Files.createSymbolicLink(segment, directory.resolve("not-mounted"));
-        assertUnseen(segment + " is a broken link");
+        assertSkipped(segment + " is a broken link");
         Files.delete(segment);
         Files.createDirectory(segment);
-        assertUnseen(segment + " is not a regular file");
+        assertSkipped(segment + " is not a regular file");
     }
 
-    private void assertUnseen(String words) {
-        DiagnosisReport diagnosis = diagnosis(LAST + 1);
-        assertFound("stopped", "", diagnosis);
-        assertTrue(diagnosis.skippedChecks().toString().contains(words), diagnosis::toString);
+    private void assertSkipped(String expected) {
+        DiagnosisReport diagnosis = diagnosis(LAST_INDEX + 1);
+        assertFindings("stopped", "", diagnosis);
+        assertTrue(diagnosis.skippedChecks().toString().contains(expected), diagnosis::toString);
     }
 
     // ---- a member without data ----
 
-    private DiagnosisReport diagnose(TestEvidence situation, Map<String, String> settings, EtcdUnit unit) {
-        Evidence evidence = situation.evidence();
-        Map<String, String> all = new HashMap<>(settings);
-        all.put("data-dir", directory.toString());
+    private DiagnosisReport diagnose(EvidenceFixture fixture, Map<String, String> settings, EtcdUnit unit) {
+        Evidence evidence = fixture.evidence();
+        Map<String, String> allSettings = new HashMap<>(settings);
+        allSettings.put("data-dir", directory.toString());
         LocalMember member = new LocalMember(
-                EtcdSettings.of(all, "in a test", Path.of("/")),
+                EtcdSettings.of(allSettings, "in a test", Path.of("/")),
                 Optional.empty(),
                 Optional.empty(),
                 Optional.empty(),
@@ -258,7 +261,7 @@ final class DiskReaderTest {
         return new Diagnostics(
                         evidence.node(),
                         unit,
-                        evidence::check,
+                        evidence::observation,
                         () -> Optional.of(member),
                         Optional::empty,
                         new DiskReader(LockTable.ofKernel(), System::nanoTime),
@@ -266,30 +269,30 @@ final class DiskReaderTest {
                 .get();
     }
 
-    private static TestEvidence stopped() {
-        return TestEvidence.down(3, TestEvidence.unit(ActiveState.INACTIVE, "dead", "success", 0, 0));
+    private static EvidenceFixture stopped() {
+        return EvidenceFixture.down(3, EvidenceFixture.unit(ActiveState.INACTIVE, "dead", "success", 0, 0));
     }
 
     @Test
-    void aBackendFileWithoutAWalIsWiped() throws IOException {
+    void diagnose_databaseWithoutWal_isWiped() throws IOException {
         Files.createFile(
                 Files.createDirectories(directory.resolve("member/snap")).resolve("db"));
 
-        assertFound("wiped", "", diagnose(stopped(), Map.of(), new TestUnit()));
+        assertFindings("wiped", "", diagnose(stopped(), Map.of(), new TestUnit()));
     }
 
     @Test
-    void aSeparateWalDirectoryAndTheDataDirectoryAreBothNeeded(@TempDir Path walDisk) throws IOException {
+    void diagnose_separateWalDirectory_requiresBothDirectories(@TempDir Path walDisk) throws IOException {
         Map<String, String> settings = Map.of("wal-dir", walDisk.resolve("wal").toString());
-        writeLog();
-        Path backend = Files.createFile(directory.resolve("member/snap/db"));
-        assertFound("wiped", "", diagnose(stopped(), settings, new TestUnit()));
+        writeWal();
+        Path database = Files.createFile(directory.resolve("member/snap/db"));
+        assertFindings("wiped", "", diagnose(stopped(), settings, new TestUnit()));
 
         Files.move(directory.resolve("member/wal"), walDisk.resolve("wal"));
-        assertFound("stopped", "", diagnose(stopped(), settings, new TestUnit()));
+        assertFindings("stopped", "", diagnose(stopped(), settings, new TestUnit()));
 
-        Files.delete(backend);
-        assertFound("wiped", "", diagnose(stopped(), settings, new TestUnit()));
+        Files.delete(database);
+        assertFindings("wiped", "", diagnose(stopped(), settings, new TestUnit()));
     }
 
     // ---- lines from before a change ----
@@ -303,8 +306,8 @@ final class DiskReaderTest {
                         method.getName().equals("settingsFiles") ? settingsFiles : List.of(lines));
     }
 
-    private static TestEvidence failedAt(Instant time) {
-        return TestEvidence.down(
+    private static EvidenceFixture failedAt(Instant time) {
+        return EvidenceFixture.down(
                 3,
                 new UnitState(
                         ActiveState.FAILED, "failed", Optional.of("run"), Optional.of(time), 0, "exit-code", 1, 0));
@@ -316,39 +319,39 @@ final class DiskReaderTest {
     }
 
     @Test
-    void anErrorIsNoEvidenceOnceTheSettingsOrTheDataHaveChanged(@TempDir Path etc) throws IOException {
-        writeLog();
+    void diagnose_filesChangedAfterExit_ignoresError(@TempDir Path etc) throws IOException {
+        writeWal();
         List<Path> settings = List.of(Files.createFile(etc.resolve("etcd.env")));
         Instant changed = FileChange.latest(settings).orElseThrow().time();
         Instant later = changed.plusSeconds(60);
         Instant earlier = changed.minusSeconds(60);
         String error = "bind: address already in use";
 
-        assertFound(
+        assertFindings(
                 "port-in-use", "", diagnose(failedAt(later), Map.of(), unit(settings, logLine("fatal", later, error))));
         // The unit's state may be newer than the line, for example after systemctl reset-failed.
-        assertFound(
+        assertFindings(
                 "changed-since-exit",
                 ".*etcd.env changed",
                 diagnose(failedAt(later), Map.of(), unit(settings, logLine("fatal", earlier, error))));
-        assertFound(
+        assertFindings(
                 "changed-since-exit",
                 "",
                 diagnose(failedAt(earlier), Map.of(), unit(List.of(), "panic: page 17 already freed")));
     }
 
     @Test
-    void aCertificateErrorIsNoEvidenceOnceTheCertificateWasReplaced(@TempDir Path etc) throws IOException {
+    void diagnose_certificateReplaced_ignoresOlderError(@TempDir Path etc) throws IOException {
         Path certificate = Files.createFile(etc.resolve("peer.pem"));
         Instant changed = FileChange.latest(List.of(certificate)).orElseThrow().time();
         Map<String, String> settings = Map.of("peer-cert-file", certificate.toString());
         UnitState running =
                 new UnitState(ActiveState.ACTIVE, "running", Optional.of("run"), Optional.empty(), 7, "success", 0, 0);
-        TestEvidence otherDown = TestEvidence.down(3, running)
+        EvidenceFixture otherDown = EvidenceFixture.down(3, running)
                 .cluster(cluster -> cluster.alive(1).readFails(3));
         String error = "certificate has expired or is not yet valid";
 
-        assertFound(
+        assertFindings(
                 "certificate-expired",
                 "",
                 diagnose(otherDown, settings, unit(List.of(), logLine("warn", changed.plusSeconds(60), error))));
@@ -360,23 +363,23 @@ final class DiskReaderTest {
 
     // ---- how the log is read ----
 
-    private DiskEvidence readLog(DiskReader reader) {
+    private DiskEvidence readWal(DiskReader reader) {
         return reader.read(member(directory), true, false);
     }
 
-    private void assertTrouble(String words, DiskReader reader) {
-        DiskEvidence seen = readLog(reader);
-        assertTrue(seen.walTrouble().orElse("").contains(words), seen::toString);
+    private void assertWalError(String expected, DiskReader reader) {
+        DiskEvidence disk = readWal(reader);
+        assertTrue(disk.walError().orElse("").contains(expected), disk::toString);
     }
 
     @Test
-    void aLogIsReadAnewWhenOnlyItsOwnerOrModeMayHaveChanged() throws IOException {
-        writeLog();
+    void read_modeChanged_invalidatesCache() throws IOException {
+        writeWal();
         DiskReader reader = new DiskReader(LockTable.ofKernel(), System::nanoTime);
-        WalSummary before = readLog(reader).wal().orElseThrow();
-        assertSame(before, readLog(reader).wal().orElseThrow());
+        WalSummary before = readWal(reader).wal().orElseThrow();
+        assertSame(before, readWal(reader).wal().orElseThrow());
         changeMode();
-        assertNotSame(before, readLog(reader).wal().orElseThrow());
+        assertNotSame(before, readWal(reader).wal().orElseThrow());
     }
 
     /** Size, content and modification time stay the same. The kernel's clock for {@code ctime} advances in steps. */
@@ -390,47 +393,47 @@ final class DiskReaderTest {
     }
 
     @Test
-    void aLogThatWasNotReadToItsEndIsReadAnewTheNextTime() throws IOException {
-        writeLog();
+    void read_timeout_isNotCached() throws IOException {
+        writeWal();
         long[] clock = {0, Duration.ofHours(1).toNanos()};
         DiskReader reader = new DiskReader(LockTable.ofKernel(), () -> clock[0] += clock[1]);
-        assertTrouble("was not read to its end", reader);
+        assertWalError("was not read to its end", reader);
         clock[1] = 0;
-        assertTrue(readLog(reader).wal().isPresent());
+        assertTrue(readWal(reader).wal().isPresent());
     }
 
     @Test
-    void aLogThatChangesOrIsTakenHoldOfWhileItIsReadProvesNothing() throws IOException {
-        writeLog();
-        DiskReader changed = new DiskReader(LockTable.ofKernel(), () -> duringTheReading(this::changeMode));
-        assertTrouble("it changed while it was read", changed);
-        assertTrue(readLog(changed).wal().isPresent());
+    void read_walChangedOrLockedMidRead_reportsError() throws IOException {
+        writeWal();
+        DiskReader changed = new DiskReader(LockTable.ofKernel(), () -> runMidRead(this::changeMode));
+        assertWalError("it changed while it was read", changed);
+        assertTrue(readWal(changed).wal().isPresent());
 
-        asked = 0;
+        clockReads = 0;
         Path table = Files.writeString(directory.resolve("locks"), "");
         long device = (Long) Files.getAttribute(segment, "unix:dev");
-        String held = "1: POSIX  ADVISORY  WRITE 77 %02x:%02x:%s 0 EOF\n"
+        String lockEntry = "1: POSIX  ADVISORY  WRITE 77 %02x:%02x:%s 0 EOF\n"
                 .formatted(device >> 8 & 0xfff, device & 0xff, Files.getAttribute(segment, "unix:ino"));
-        DiskReader taken =
-                new DiskReader(new LockTable(table), () -> duringTheReading(() -> Files.writeString(table, held)));
-        assertTrouble("another process may be using it", taken);
+        DiskReader locked =
+                new DiskReader(new LockTable(table), () -> runMidRead(() -> Files.writeString(table, lockEntry)));
+        assertWalError("another process may be using it", locked);
         Files.writeString(table, "");
-        assertTrue(readLog(taken).wal().isPresent());
+        assertTrue(readWal(locked).wal().isPresent());
         // The same applies if nobody can see whether the log is locked.
         Files.delete(table);
-        assertTrouble("another process may be using it", new DiskReader(new LockTable(table), System::nanoTime));
+        assertWalError("another process may be using it", new DiskReader(new LockTable(table), System::nanoTime));
     }
 
-    private interface Disturbance {
-        void happen() throws IOException;
+    private interface IoAction {
+        void run() throws IOException;
     }
 
     /** A clock that stands still. The reader asks it before each record, and halfway through something happens. */
-    private long duringTheReading(Disturbance disturbance) {
-        asked++;
-        if (asked == LAST / 2) {
+    private long runMidRead(IoAction action) {
+        clockReads++;
+        if (clockReads == LAST_INDEX / 2) {
             try {
-                disturbance.happen();
+                action.run();
             } catch (IOException e) {
                 throw new UncheckedIOException(e);
             }

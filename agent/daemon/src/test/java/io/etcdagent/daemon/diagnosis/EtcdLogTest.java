@@ -7,24 +7,29 @@ import org.junit.jupiter.api.Test;
 
 final class EtcdLogTest {
 
-    private static final String AGAIN = "etcd.service: Scheduled restart job, restart counter is at 4.";
-    private static final String BEGINS = "{\"level\":\"info\",\"msg\":\"configuring peer listeners\"}";
+    private static final String AUTO_RESTART_LINE = "etcd.service: Scheduled restart job, restart counter is at 4.";
+    private static final String CONFIGURING_LINE = "{\"level\":\"info\",\"msg\":\"configuring peer listeners\"}";
 
     @Test
-    void theRunBeforeEndsWhereSystemdStartedEtcdAgain() {
-        assertEquals(List.of(), EtcdLog.runBefore(List.of("a", "b")));
-        assertEquals(List.of("a"), EtcdLog.runBefore(List.of("a", AGAIN, "b")));
-        assertEquals(List.of("b", "c"), EtcdLog.runBefore(List.of("a", AGAIN, "b", "c", AGAIN, "d")));
+    void previousInvocationLines_endAtLastAutoRestart() {
+        assertEquals(List.of(), EtcdLog.previousInvocationLines(List.of("a", "b")));
+        assertEquals(List.of("a"), EtcdLog.previousInvocationLines(List.of("a", AUTO_RESTART_LINE, "b")));
+        assertEquals(
+                List.of("b", "c"),
+                EtcdLog.previousInvocationLines(List.of("a", AUTO_RESTART_LINE, "b", "c", AUTO_RESTART_LINE, "d")));
         assertEquals(
                 List.of("a"),
-                EtcdLog.runBefore(List.of("a", "etcd.service: Service hold-off time over, scheduling restart.", "b")));
+                EtcdLog.previousInvocationLines(
+                        List.of("a", "etcd.service: Service hold-off time over, scheduling restart.", "b")));
     }
 
     @Test
-    void theNewestRunInAFileBeginsWithWhatEveryStartLogs() {
-        assertEquals(List.of("a", "b"), EtcdRun.latestIn(List.of("a", "b")).lines());
+    void fromLatest_startsAtLastStartupLine() {
         assertEquals(
-                List.of(BEGINS, "c"),
-                EtcdRun.latestIn(List.of("a", BEGINS, "b", BEGINS, "c")).lines());
+                List.of("a", "b"), InvocationLog.fromLatest(List.of("a", "b")).lines());
+        assertEquals(
+                List.of(CONFIGURING_LINE, "c"),
+                InvocationLog.fromLatest(List.of("a", CONFIGURING_LINE, "b", CONFIGURING_LINE, "c"))
+                        .lines());
     }
 }

@@ -28,16 +28,17 @@ final class NextStartDiagnosisTest {
         "false, MENDS, NO_DATA, other",
         "false, MENDS, SETTINGS_REJECTED, other next-start"
     })
-    void thePreflightAddsWhatTheDiagnosisDoesNotSay(
-            boolean healthy, @Nullable RecoveryAdvice other, Kind kind, String expected) {
-        List<FindingView> findings = other == null
+    void merge_addsOnlyUnexplainedPreflightFindings(
+            boolean healthy, @Nullable RecoveryAdvice existingAdvice, Kind kind, String expected) {
+        List<FindingView> findings = existingAdvice == null
                 ? List.of()
-                : List.of(new FindingView("other", "", null, List.of(), List.of(), "", other));
+                : List.of(new FindingView("other", "", null, List.of(), List.of(), "", existingAdvice));
         DiagnosisReport report =
                 new DiagnosisReport("1", "m1", "host1", healthy, "", findings, List.of(), List.of(), List.of(), "");
 
-        DiagnosisReport added = NextStartDiagnosis.add(report, PreflightReport.of(new PreflightFinding(kind, "", "")));
+        DiagnosisReport merged =
+                NextStartDiagnosis.merge(report, PreflightReport.of(new PreflightFinding(kind, "", "")));
 
-        assertEquals(expected, added.findings().stream().map(FindingView::id).collect(Collectors.joining(" ")));
+        assertEquals(expected, merged.findings().stream().map(FindingView::id).collect(Collectors.joining(" ")));
     }
 }

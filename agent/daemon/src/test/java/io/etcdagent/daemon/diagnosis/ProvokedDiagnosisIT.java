@@ -4,7 +4,7 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import io.etcdagent.daemon.diagnosis.Outcome.Cause;
+import io.etcdagent.daemon.diagnosis.ExpectedOutcome.ExpectedCause;
 import io.etcdagent.daemon.unit.UnitState;
 import io.etcdagent.protocol.DiagnosisReport;
 import io.etcdagent.protocol.DiagnosisReport.FindingView;
@@ -24,16 +24,16 @@ import org.junit.jupiter.api.TestInstance;
 
 /**
  * Makes a real etcd fail, and expects the diagnosis to name what was done to it. Each cause is provoked once. {@link
- * FailureCatalogueTest} has more lines for the same causes, as each version of etcd prints them.
+ * FailureCatalogTest} has more lines for the same causes, as each version of etcd prints them.
  */
 @TestInstance(TestInstance.Lifecycle.PER_CLASS)
 final class ProvokedDiagnosisIT {
 
     /** etcd waits 6 s for the other members before it reports the failure. */
-    private static final Duration PATIENCE = Duration.ofSeconds(40);
+    private static final Duration FAILURE_TIMEOUT = Duration.ofSeconds(40);
 
     /** What operators meet most often, and what one cluster survives. */
-    private static final Set<String> COMMON = Set.of(
+    private static final Set<String> COMMON_SCENARIOS = Set.of(
             "backend-no-database",
             "data-not-readable",
             "data-wiped-new",
@@ -44,102 +44,104 @@ final class ProvokedDiagnosisIT {
             "unknown-flag",
             "wal-bit-flipped");
 
-    private @Nullable BreakableCluster cluster;
+    private @Nullable ClusterFixture cluster;
 
     @TestFactory
-    Stream<DynamicTest> theDiagnosisNamesWhatBreaksOften() {
-        return tests(each -> COMMON.contains(each.word()));
+    Stream<DynamicTest> diagnose_commonFailures_namesCause() {
+        return tests(scenario -> COMMON_SCENARIOS.contains(scenario.name()));
     }
 
     @Tag("long")
     @TestFactory
-    Stream<DynamicTest> theDiagnosisNamesWhatBreaksSeldom() {
-        return tests(each -> !COMMON.contains(each.word()));
+    Stream<DynamicTest> diagnose_rareFailures_namesCause() {
+        return tests(scenario -> !COMMON_SCENARIOS.contains(scenario.name()));
     }
 
-    private Stream<DynamicTest> tests(Predicate<Provocation> which) {
-        return Provocation.all().stream()
-                .filter(which)
-                .map(each -> DynamicTest.dynamicTest(each.word(), () -> diagnoses(each)));
+    private Stream<DynamicTest> tests(Predicate<FailureScenario> filter) {
+        return FailureScenario.all().stream()
+                .filter(filter)
+                .map(scenario -> DynamicTest.dynamicTest(scenario.name(), () -> runScenario(scenario)));
     }
 
-    private void diagnoses(Provocation provocation) throws Exception {
-        BreakableCluster in = clusterFor(provocation);
-        Outcome outcome = provocation.outcome();
+    private void runScenario(FailureScenario scenario) throws Exception {
+        ClusterFixture fixture = acquireCluster(scenario);
+        ExpectedOutcome outcome = scenario.outcome();
         try {
-            provocation.strike().on(in);
-            awaitOutcome(in.broken(), outcome);
-            assertNames(outcome.cause().orElseThrow(), outcome, in.diagnosis());
+            scenario.fault().inject(fixture);
+            awaitOutcome(fixture.faultyMember(), outcome);
+            assertDiagnosis(outcome.cause().orElseThrow(), outcome, fixture.diagnosis());
         } finally {
-            if (provocation.spoils() || !healed(in)) {
+            if (scenario.destructive() || !tryReset(fixture)) {
                 cluster = null;
-                in.close();
+                fixture.close();
             }
         }
     }
 
     /** Whether the next provocation can use the same cluster. */
-    private static boolean healed(BreakableCluster cluster) {
+    private static boolean tryReset(ClusterFixture cluster) {
         try {
-            cluster.heal();
+            cluster.reset();
             return true;
         } catch (AssertionError | RuntimeException e) {
             return false;
         }
     }
 
-    private static void awaitOutcome(BrokenMember member, Outcome outcome) {
+    private static void awaitOutcome(FaultyMember member, ExpectedOutcome outcome) {
         UnitState state = Await.until(
-                "etcd ends, or prints " + outcome.prints(),
-                PATIENCE,
+                "etcd ends, or prints " + outcome.outputPattern(),
+                FAILURE_TIMEOUT,
                 member::unitState,
                 // A process may be gone before the JVM has collected its exit status.
-                seen -> (seen.mainPid() == 0 && !seen.result().equals("exit-status-unknown"))
-                        || (outcome.exits().isEmpty()
-                                && outcome.prints().matcher(member.printed()).find()));
+                unit -> (unit.mainPid() == 0 && !unit.result().equals("exit-status-unknown"))
+                        || (outcome.exitStatuses().isEmpty()
+                                && outcome.outputPattern()
+                                        .matcher(member.output())
+                                        .find()));
         assertTrue(
-                outcome.prints().matcher(member.printed()).find(),
-                () -> "etcd did not print " + outcome.prints() + ", but:\n" + member.printed());
-        if (outcome.exits().isEmpty()) {
+                outcome.outputPattern().matcher(member.output()).find(),
+                () -> "etcd did not print " + outcome.outputPattern() + ", but:\n" + member.output());
+        if (outcome.exitStatuses().isEmpty()) {
             assertTrue(state.isActive(), () -> "etcd does not run on: " + state);
         } else {
             assertTrue(
-                    outcome.exits().contains(state.exitStatus()),
-                    () -> "etcd does not end with " + outcome.exits() + ": " + state);
+                    outcome.exitStatuses().contains(state.exitStatus()),
+                    () -> "etcd does not end with " + outcome.exitStatuses() + ": " + state);
         }
     }
 
-    private static void assertNames(Cause expected, Outcome outcome, DiagnosisReport diagnosis) {
+    private static void assertDiagnosis(ExpectedCause expected, ExpectedOutcome outcome, DiagnosisReport diagnosis) {
         assertFalse(diagnosis.findings().isEmpty(), () -> "nothing is found wrong: " + diagnosis);
         // To provoke an error of a joining member, its data is deleted, and the diagnosis says that first.
         FindingView first = diagnosis.findings().get(0);
-        FindingView found = first.id().equals("wiped") && !expected.mended()
+        FindingView finding = first.id().equals("wiped") && !expected.recoverable()
                 ? diagnosis.findings().get(1)
                 : first;
-        assertEquals(expected.id(), found.id(), () -> diagnosis.toString());
-        assertEquals(expected.mended(), found.recovery() == RecoveryAdvice.RECOMMENDED, found.id());
-        assertFalse(found.reasons().isEmpty(), "no reasons");
-        if (expected.byLog()) {
-            String line = Objects.requireNonNull(found.evidence(), "no line is shown as evidence");
-            assertTrue(outcome.prints().matcher(line).find(), () -> "this is no evidence: " + line);
+        assertEquals(expected.id(), finding.id(), () -> diagnosis.toString());
+        assertEquals(expected.recoverable(), finding.recovery() == RecoveryAdvice.RECOMMENDED, finding.id());
+        assertFalse(finding.reasons().isEmpty(), "no reasons");
+        if (expected.quotesLog()) {
+            String line = Objects.requireNonNull(finding.evidence(), "no line is shown as evidence");
+            assertTrue(outcome.outputPattern().matcher(line).find(), () -> "this is no evidence: " + line);
         }
     }
 
-    private BreakableCluster clusterFor(Provocation provocation) {
-        BreakableCluster current = cluster;
-        if (current != null && current.kind() == provocation.kind()) {
+    private ClusterFixture acquireCluster(FailureScenario scenario) {
+        ClusterFixture current = cluster;
+        if (current != null && current.kind() == scenario.kind()) {
             return current;
         }
         if (current != null) {
             current.close();
         }
-        BreakableCluster next = BreakableCluster.start(provocation.kind());
+        ClusterFixture next = ClusterFixture.start(scenario.kind());
         cluster = next;
         return next;
     }
 
     @AfterAll
-    void end() {
+    void closeCluster() {
         if (cluster != null) {
             cluster.close();
         }

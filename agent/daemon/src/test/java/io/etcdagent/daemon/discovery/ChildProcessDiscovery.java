@@ -1,6 +1,6 @@
 package io.etcdagent.daemon.discovery;
 
-import io.etcdagent.daemon.discovery.ConfigWarnings.Problem;
+import io.etcdagent.daemon.discovery.ConfigWarnings.ConfigProblem;
 import io.etcdagent.daemon.unit.EnvironmentFile;
 import io.etcdagent.daemon.unit.UnitException;
 import java.io.IOException;
@@ -17,16 +17,16 @@ public final class ChildProcessDiscovery {
     private ChildProcessDiscovery() {}
 
     /** Returns the member that etcd runs when it is started without flags in {@code workingDirectory}. */
-    public static EtcdDiscovery.Result discover(Path binary, Path environmentFile, Path workingDirectory) {
+    public static EtcdDiscovery.DiscoveryResult discover(Path binary, Path environmentFile, Path workingDirectory) {
         Map<String, SourcedValue<String>> environment = new HashMap<>();
         try {
-            EtcdDiscovery.put(environment, environmentFile, EnvironmentFile.read(environmentFile));
+            EtcdDiscovery.putVariables(environment, environmentFile, EnvironmentFile.read(environmentFile));
         } catch (IOException e) {
-            return EtcdDiscovery.Result.nothing(
+            return EtcdDiscovery.DiscoveryResult.unknown(
                     List.of(EtcdDiscovery.unreadable(environmentFile.toString(), environmentFile, e)));
         }
         EtcdCommand command = new EtcdCommand(List.of("etcd"), "", environment, false);
-        return EtcdDiscovery.judge(
+        return EtcdDiscovery.evaluate(
                 binary.toString(), command, Optional.empty(), workingDirectory, Optional.empty(), new ArrayList<>());
     }
 
@@ -34,15 +34,15 @@ public final class ChildProcessDiscovery {
     public static NextStart nextStart(Path binary, Path environmentFile, Path workingDirectory) throws UnitException {
         Map<String, SourcedValue<String>> environment = new HashMap<>();
         try {
-            EtcdDiscovery.put(environment, environmentFile, EnvironmentFile.read(environmentFile));
+            EtcdDiscovery.putVariables(environment, environmentFile, EnvironmentFile.read(environmentFile));
         } catch (IOException e) {
             throw new UnitException(
-                    EtcdDiscovery.unreadable("etcd", environmentFile, e).what(), e);
+                    EtcdDiscovery.unreadable("etcd", environmentFile, e).message(), e);
         }
         EtcdCommand command =
                 new EtcdCommand(List.of(binary.toString()), "", environment, EtcdCommand.isScript(binary));
-        List<Problem> errors = new ArrayList<>();
-        Optional<ConfigFile> configFile = EtcdDiscovery.configFile("etcd", command, workingDirectory, errors);
+        List<ConfigProblem> errors = new ArrayList<>();
+        Optional<ConfigFile> configFile = EtcdDiscovery.readConfigFile("etcd", command, workingDirectory, errors);
         return new NextStart(
                 "etcd",
                 command,

@@ -3,7 +3,7 @@ package io.etcdagent.daemon.discovery;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import io.etcdagent.daemon.discovery.ConfigWarnings.Problem;
+import io.etcdagent.daemon.discovery.ConfigWarnings.ConfigProblem;
 import io.etcdagent.daemon.etcd.CertificateFacts;
 import io.etcdagent.daemon.etcd.CertificateFile;
 import java.net.URI;
@@ -25,40 +25,40 @@ class ConfigWarningsTest {
     private static final String UNIT = "etcd.service";
     private static final String FILE = "in /etc/default/etcd";
 
-    private static void assertOnly(boolean blocking, String words, List<Problem> problems) {
+    private static void assertOnly(boolean blocking, String expected, List<ConfigProblem> problems) {
         assertEquals(1, problems.size(), problems::toString);
         assertEquals(blocking, problems.get(0).blocking(), problems::toString);
-        assertTrue(problems.get(0).line().contains(words), problems::toString);
+        assertTrue(problems.get(0).describe().contains(expected), problems::toString);
     }
 
     // --- The member ---
 
-    private static List<Problem> ofMember(String... assignments) {
+    private static List<ConfigProblem> checkMember(String... assignments) {
         EtcdCommand command = new EtcdCommand(
                 List.of("/usr/bin/etcd"), "", EtcdCommand.environment(List.of(assignments), FILE), false);
         EtcdSettings settings = EtcdSettings.of(command, Path.of("/srv"));
-        return ConfigWarnings.ofMember(UNIT, LocalMember.of(settings, command, Map.of()));
+        return ConfigWarnings.checkMember(UNIT, LocalMember.of(settings, command, Map.of()));
     }
 
     @Test
-    void defaultsAreNoProblem() {
-        assertEquals(List.of(), ofMember());
+    void checkMember_defaults_reportsNothing() {
+        assertEquals(List.of(), checkMember());
     }
 
     @Test
-    void tlsWithoutACaIsABlockingProblem() {
+    void checkMember_tlsWithoutCa_isBlocking() {
         assertOnly(
                 true,
                 "Set ETCD_AGENT_CACERT",
-                ofMember("ETCD_ADVERTISE_CLIENT_URLS=" + ENDPOINT, "ETCD_LISTEN_CLIENT_URLS=" + ENDPOINT));
+                checkMember("ETCD_ADVERTISE_CLIENT_URLS=" + ENDPOINT, "ETCD_LISTEN_CLIENT_URLS=" + ENDPOINT));
     }
 
     @Test
-    void memberThatListensOnNoAddressIsABlockingProblem() {
+    void checkMember_noClientAddress_isBlocking() {
         assertOnly(
                 true,
                 "etcd.service does not listen for clients (ETCD_LISTEN_CLIENT_URLS in /etc/default/etcd)",
-                ofMember("ETCD_LISTEN_CLIENT_URLS=unix:///run/etcd.sock"));
+                checkMember("ETCD_LISTEN_CLIENT_URLS=unix:///run/etcd.sock"));
     }
 
     @ParameterizedTest
@@ -72,15 +72,15 @@ class ConfigWarningsTest {
                 "http://localhost:2379 | node1=http://10.0.0.1:2380 | 0",
                 "http://localhost:2379 | node1=http://127.0.0.1:2380,node2=http://127.0.0.2:2380 | 0",
             })
-    void addressThatOthersCannotReachIsReported(String advertised, String cluster, int problems) {
-        List<Problem> told = ofMember(
+    void checkMember_unreachableAdvertisedUrl_warns(String advertised, String cluster, int problems) {
+        List<ConfigProblem> actual = checkMember(
                 "ETCD_NAME=node1",
                 "ETCD_INITIAL_ADVERTISE_PEER_URLS=http://10.0.0.1:2380",
                 "ETCD_LISTEN_CLIENT_URLS=http://0.0.0.0:2379",
                 "ETCD_ADVERTISE_CLIENT_URLS=" + advertised,
                 "ETCD_INITIAL_CLUSTER=" + cluster);
 
-        assertEquals(problems, told.size(), told.toString());
+        assertEquals(problems, actual.size(), actual.toString());
         if (problems > 0) {
             assertOnly(
                     false,
@@ -88,53 +88,60 @@ class ConfigWarningsTest {
                             + " (ETCD_ADVERTISE_CLIENT_URLS in /etc/default/etcd), which other hosts cannot reach:"
                             + " their agents will report this member as unreachable, and refuse to restart theirs. Set"
                             + " ETCD_ADVERTISE_CLIENT_URLS",
-                    told);
+                    actual);
         }
     }
 
     // --- Its next start ---
 
-    private static List<Problem> ofNextStart(List<String> words, Map<String, String> now, String... assignments) {
+    private static List<ConfigProblem> checkNextStart(
+            List<String> argv, Map<String, String> runningSettings, String... assignments) {
         EtcdCommand next =
-                new EtcdCommand(words, "in ExecStart", EtcdCommand.environment(List.of(assignments), FILE), false);
-        return ConfigWarnings.ofNextStart(
+                new EtcdCommand(argv, "in ExecStart", EtcdCommand.environment(List.of(assignments), FILE), false);
+        return ConfigWarnings.checkNextStart(
                 UNIT,
                 next,
                 EtcdSettings.of(next, Path.of("/srv")),
-                now.isEmpty()
+                runningSettings.isEmpty()
                         ? Optional.empty()
-                        : Optional.of(EtcdSettings.of(now, "of the process", Path.of("/srv"))));
+                        : Optional.of(EtcdSettings.of(runningSettings, "of the process", Path.of("/srv"))));
     }
 
     @Test
-    void settingsThatChangeWithTheNextStartAreReported() {
-        Map<String, String> now = new HashMap<>(Map.of("name", "now", "data-dir", "/data", "initial-cluster", "x"));
+    void checkNextStart_changedSettings_warns() {
+        Map<String, String> runningSettings =
+                new HashMap<>(Map.of("name", "now", "data-dir", "/data", "initial-cluster", "x"));
 
         assertOnly(
                 false,
                 "after its next start: name is 'now' and will be 'later', snapshot-count is unset and will be '5'. If that",
-                ofNextStart(List.of("etcd", "--data-dir=/data"), now, "ETCD_NAME=later", "ETCD_SNAPSHOT_COUNT=5"));
+                checkNextStart(
+                        List.of("etcd", "--data-dir=/data"),
+                        runningSettings,
+                        "ETCD_NAME=later",
+                        "ETCD_SNAPSHOT_COUNT=5"));
 
-        now.put("name", "later");
-        assertEquals(List.of(), ofNextStart(List.of("etcd", "--data-dir=/data"), now, "ETCD_NAME=later"));
+        runningSettings.put("name", "later");
+        assertEquals(
+                List.of(), checkNextStart(List.of("etcd", "--data-dir=/data"), runningSettings, "ETCD_NAME=later"));
     }
 
     @Test
-    void flagsBehindAShellAreUnknownUntilEtcdRuns() {
+    void checkNextStart_shellWrapper_warnsUntilEtcdRuns() {
         List<String> shell = List.of("/bin/sh", "-c", "etcd", "--name", "a");
 
         assertOnly(
                 false,
                 "ExecStart of etcd.service runs /bin/sh, so the agent cannot see etcd's flags",
-                ofNextStart(shell, Map.of()));
-        assertEquals(List.of(), ofNextStart(shell, Map.of("name", "a")));
+                checkNextStart(shell, Map.of()));
+        assertEquals(List.of(), checkNextStart(shell, Map.of("name", "a")));
     }
 
     // --- Certificates ---
 
     private static CertificateFile certificate(
             String from, String to, boolean server, boolean client, String... hosts) {
-        CertificateFacts facts = new CertificateFacts(
+        CertificateFacts info = new CertificateFacts(
                 "CN=node1",
                 false,
                 Instant.parse(from + "T00:00:00Z"),
@@ -142,7 +149,7 @@ class ConfigWarningsTest {
                 List.of(hosts),
                 server,
                 client);
-        return new CertificateFile(Path.of("/pki/member.pem"), List.of(facts), Optional.empty());
+        return new CertificateFile(Path.of("/pki/member.pem"), List.of(info), Optional.empty());
     }
 
     private static CertificateFile valid(boolean server, boolean client, String... hosts) {
@@ -150,12 +157,12 @@ class ConfigWarningsTest {
     }
 
     @Test
-    void validCertificateHasNoProblem() {
+    void checkCertificate_valid_reportsNothing() {
         CertificateFile valid = valid(true, true, "10.0.0.1");
 
-        assertEquals(List.of(), ConfigWarnings.ofEtcdsCertificate(valid, ENDPOINT, NOW));
-        assertEquals(List.of(), ConfigWarnings.ofAgentsCertificate(valid, NOW));
-        assertEquals(List.of(), ConfigWarnings.ofListenersCertificate(valid, NOW));
+        assertEquals(List.of(), ConfigWarnings.checkEtcdCertificate(valid, ENDPOINT, NOW));
+        assertEquals(List.of(), ConfigWarnings.checkAgentCertificate(valid, NOW));
+        assertEquals(List.of(), ConfigWarnings.checkListenerCertificate(valid, NOW));
     }
 
     @ParameterizedTest
@@ -163,34 +170,35 @@ class ConfigWarningsTest {
         "2026-01-01, 2026-11-24, expired at 2026-11-24",
         "2026-11-26, 2027-11-30, is not valid before 2026-11-26",
     })
-    void certificateThatIsNotValidNowIsABlockingProblem(String from, String to, String words) {
+    void checkCertificate_outsideValidity_isBlocking(String from, String to, String expected) {
         CertificateFile certificate = certificate(from, to, true, true, "10.0.0.1");
-        String line = "The certificate /pki/member.pem " + words;
+        String line = "The certificate /pki/member.pem " + expected;
 
-        assertOnly(true, line, ConfigWarnings.ofEtcdsCertificate(certificate, ENDPOINT, NOW));
-        assertOnly(true, line, ConfigWarnings.ofAgentsCertificate(certificate, NOW));
-        assertOnly(true, line, ConfigWarnings.ofListenersCertificate(certificate, NOW));
+        assertOnly(true, line, ConfigWarnings.checkEtcdCertificate(certificate, ENDPOINT, NOW));
+        assertOnly(true, line, ConfigWarnings.checkAgentCertificate(certificate, NOW));
+        assertOnly(true, line, ConfigWarnings.checkListenerCertificate(certificate, NOW));
     }
 
     @Test
-    void certificateForOtherHostsNamesThem() {
-        CertificateFile other = valid(true, true, "10.0.0.2", "node1");
+    void checkCertificate_wrongHost_listsCoveredHosts() {
+        CertificateFile otherHosts = valid(true, true, "10.0.0.2", "node1");
 
         assertOnly(
                 true,
                 "is not valid for 10.0.0.1, where the agent connects, but for 10.0.0.2, node1",
-                ConfigWarnings.ofEtcdsCertificate(other, ENDPOINT, NOW));
-        assertEquals(List.of(), ConfigWarnings.ofEtcdsCertificate(other, URI.create("http://10.0.0.1:2379"), NOW));
+                ConfigWarnings.checkEtcdCertificate(otherHosts, ENDPOINT, NOW));
+        assertEquals(
+                List.of(), ConfigWarnings.checkEtcdCertificate(otherHosts, URI.create("http://10.0.0.1:2379"), NOW));
     }
 
     @Test
-    void certificateForTheWrongUseIsABlockingProblem() {
-        CertificateFile servers = valid(true, false, "10.0.0.1");
-        CertificateFile clients = valid(false, true, "10.0.0.1");
+    void checkCertificate_wrongKeyUsage_isBlocking() {
+        CertificateFile serverOnly = valid(true, false, "10.0.0.1");
+        CertificateFile clientOnly = valid(false, true, "10.0.0.1");
 
-        assertEquals(List.of(), ConfigWarnings.ofEtcdsCertificate(servers, ENDPOINT, NOW));
-        assertOnly(true, "set ETCD_AGENT_CERT", ConfigWarnings.ofAgentsCertificate(servers, NOW));
-        assertOnly(true, "set ETCD_AGENT_LISTEN_CERT", ConfigWarnings.ofListenersCertificate(clients, NOW));
+        assertEquals(List.of(), ConfigWarnings.checkEtcdCertificate(serverOnly, ENDPOINT, NOW));
+        assertOnly(true, "set ETCD_AGENT_CERT", ConfigWarnings.checkAgentCertificate(serverOnly, NOW));
+        assertOnly(true, "set ETCD_AGENT_LISTEN_CERT", ConfigWarnings.checkListenerCertificate(clientOnly, NOW));
     }
 
     private static CertificateFacts authority(String name, String from, String to) {
@@ -204,26 +212,26 @@ class ConfigWarningsTest {
                 true);
     }
 
-    private static final CertificateFacts GOOD = authority("good", "2026-01-01", "2036-01-01");
+    private static final CertificateFacts VALID = authority("good", "2026-01-01", "2036-01-01");
     private static final CertificateFacts EXPIRED = authority("old", "2016-01-01", "2026-11-24");
     private static final CertificateFacts FUTURE = authority("next", "2026-11-26", "2036-01-01");
 
-    private static List<Problem> ofAuthorities(CertificateFacts... authorities) {
-        return ConfigWarnings.ofAuthorities(
+    private static List<ConfigProblem> checkAuthorities(CertificateFacts... authorities) {
+        return ConfigWarnings.checkAuthorities(
                 new CertificateFile(Path.of("/pki/ca.pem"), List.of(authorities), Optional.empty()), NOW);
     }
 
     @Test
-    void oneValidCaIsEnough() {
-        assertEquals(List.of(), ofAuthorities(EXPIRED, GOOD, FUTURE));
+    void checkAuthorities_oneValidCa_reportsNothing() {
+        assertEquals(List.of(), checkAuthorities(EXPIRED, VALID, FUTURE));
     }
 
     @Test
-    void withoutAValidCaAllOfThemAreNamed() {
+    void checkAuthorities_noValidCa_listsAll() {
         assertOnly(
                 true,
                 "CN=old is valid from 2016-01-01T00:00:00Z to 2026-11-24T00:00:00Z; CN=next is valid from"
                         + " 2026-11-26T00:00:00Z",
-                ofAuthorities(EXPIRED, FUTURE));
+                checkAuthorities(EXPIRED, FUTURE));
     }
 }

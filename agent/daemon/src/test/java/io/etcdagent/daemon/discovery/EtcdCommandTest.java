@@ -15,7 +15,7 @@ class EtcdCommandTest {
     }
 
     @Test
-    void flagsAreReadAsGoReadsThem() {
+    void flags_followGoSyntax() {
         assertEquals(
                 Map.of(
                         "name", "b",
@@ -31,13 +31,13 @@ class EtcdCommandTest {
     }
 
     @Test
-    void flagsEndAtTheFirstOtherWord() {
+    void flags_stopAtFirstPositionalArgument() {
         assertEquals(
                 Map.of("name", "a"), command("etcd --name a gateway --name b").flags());
     }
 
     @Test
-    void variablesAreExpandedAsSystemdExpandsThem() {
+    void expand_followsSystemdSyntax() {
         Map<String, SourcedValue<String>> variables = EtcdCommand.environment(
                 List.of("ARGS=--name a --data-dir '/var/lib/my etcd'", "EMPTY=", "HOST=10.0.0.1", "D=$HOST"), "");
 
@@ -68,7 +68,7 @@ class EtcdCommandTest {
         "/bin/sh -c etcd, false",
         "/usr/bin/docker run etcd, false",
     })
-    void etcdIsDistinguishedFromProgramsThatRunIt(String line, boolean etcd) {
+    void isEtcd_distinguishesEtcdFromWrappers(String line, boolean etcd) {
         assertEquals(etcd, command(line).isEtcd());
     }
 }

@@ -3,8 +3,8 @@ package io.etcdagent.daemon.discovery;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import io.etcdagent.daemon.discovery.ConfigWarnings.Problem;
-import io.etcdagent.daemon.discovery.EtcdDiscovery.Result;
+import io.etcdagent.daemon.discovery.ConfigWarnings.ConfigProblem;
+import io.etcdagent.daemon.discovery.EtcdDiscovery.DiscoveryResult;
 import io.etcdagent.systemd.Systemctl;
 import io.etcdagent.systemd.UnitName;
 import io.etcdagent.testkit.TestCertificates;
@@ -33,21 +33,21 @@ class EtcdDiscoveryTest {
         return new EtcdDiscovery(systemctl, proc);
     }
 
-    private Result discover() {
-        return discovery(Path.of("/proc")).ofUnit(ETCD);
+    private DiscoveryResult discover() {
+        return discovery(Path.of("/proc")).discover(ETCD);
     }
 
     private LocalMember member() {
         return discover().member().orElseThrow();
     }
 
-    private void systemctl(String script) throws IOException {
+    private void writeSystemctl(String script) throws IOException {
         Path program = Files.writeString(directory.resolve("systemctl"), "#!/bin/sh\n" + script);
         Files.setPosixFilePermissions(program, PosixFilePermissions.fromString("rwxr-xr-x"));
     }
 
     /** A service with an environment file that may be missing and one that must not. */
-    private void unit(String command, long pid, String environment) throws IOException {
+    private void writeUnit(String command, long pid, String environment) throws IOException {
         Files.writeString(directory.resolve("show"), """
                 MainPID=%d
                 ExecStart={ path=/usr/bin/etcd ; argv[]=%s ; ignore_errors=no ; start_time=[n/a] ; stop_time=[n/a] ; \
@@ -61,19 +61,19 @@ class EtcdDiscoveryTest {
                 LoadState=loaded
                 """.formatted(
                 pid, command, environment, directory.resolve("default"), directory.resolve("conf.d/*.env"), directory));
-        systemctl("echo \"$@\" >>'" + directory.resolve("calls") + "'; cat '" + directory.resolve("show") + "'\n");
+        writeSystemctl("echo \"$@\" >>'" + directory.resolve("calls") + "'; cat '" + directory.resolve("show") + "'\n");
     }
 
-    private Path file(String name, String text) throws IOException {
+    private Path writeFile(String name, String text) throws IOException {
         Path file = directory.resolve(name);
         Files.createDirectories(file.getParent());
         return Files.writeString(file, text);
     }
 
     @Test
-    void debiansUnitIsUnderstoodWhileEtcdIsStopped() throws Exception {
-        unit("/usr/bin/etcd $DAEMON_ARGS", 0, "DAEMON_ARGS= ETCD_NAME=host1 ETCD_DATA_DIR=/var/lib/etcd/default");
-        Path settings = file("default", """
+    void discover_stoppedDebianUnit_readsSettings() throws Exception {
+        writeUnit("/usr/bin/etcd $DAEMON_ARGS", 0, "DAEMON_ARGS= ETCD_NAME=host1 ETCD_DATA_DIR=/var/lib/etcd/default");
+        Path settings = writeFile("default", """
                 # comment
                 ETCD_LISTEN_CLIENT_URLS="http://127.0.0.1:2379"
                 ETCD_ADVERTISE_CLIENT_URLS="http://127.0.0.1:2379"
@@ -95,31 +95,31 @@ class EtcdDiscoveryTest {
         assertEquals(Optional.of("etcd"), discover().unitUser());
     }
 
-    private void assertWarned(String words) {
-        List<Problem> problems = discover().problems();
-        assertTrue(problems.stream().anyMatch(problem -> problem.line().contains(words)), problems.toString());
+    private void assertWarned(String expected) {
+        List<ConfigProblem> problems = discover().problems();
+        assertTrue(problems.stream().anyMatch(problem -> problem.describe().contains(expected)), problems.toString());
     }
 
     @Test
-    void aUnitThatRunsAProxyHasNoMember() throws Exception {
-        unit("/usr/bin/etcd gateway start --endpoints=10.0.0.2:2379", 0, "ETCD_NAME=m1");
+    void discover_proxyUnit_findsNoMember() throws Exception {
+        writeUnit("/usr/bin/etcd gateway start --endpoints=10.0.0.2:2379", 0, "ETCD_NAME=m1");
 
         assertEquals(Optional.empty(), discover().member());
-        assertTrue(discover().problems().get(0).what().contains("runs etcd's gateway, not a member"));
+        assertTrue(discover().problems().get(0).message().contains("runs etcd's gateway, not a member"));
     }
 
     @Test
-    void aScriptNamedEtcdHidesTheSettings() throws Exception {
-        Path script = file("bin/etcd", "#!/bin/sh\nexec /usr/bin/etcd --name epsilon\n");
-        unit(script + " --name=other", 0, "");
+    void discover_scriptNamedEtcd_warns() throws Exception {
+        Path script = writeFile("bin/etcd", "#!/bin/sh\nexec /usr/bin/etcd --name epsilon\n");
+        writeUnit(script + " --name=other", 0, "");
 
         assertWarned("ExecStart of etcd.service runs " + script + ", so the agent cannot see etcd's flags");
     }
 
     @Test
-    void ofTwoEqualKeysInAConfigFileTheLastCountsAndTlsAtTheTopDoesNot() throws Exception {
-        unit("/usr/bin/etcd --config-file etcd.yaml", 0, "");
-        file("etcd.yaml", """
+    void discover_configFile_usesLastKeyAndIgnoresMisplacedTls() throws Exception {
+        writeUnit("/usr/bin/etcd --config-file etcd.yaml", 0, "");
+        writeFile("etcd.yaml", """
                 advertise-client-urls: http://10.9.0.1:2379
                 advertise-client-urls: http://10.9.0.2:2379
                 listen-client-urls: http://10.9.0.2:2379
@@ -132,16 +132,16 @@ class EtcdDiscoveryTest {
         assertEquals(
                 List.of("cert-file"),
                 discovery(Path.of("/proc"))
-                        .nextStartOfUnit(ETCD)
+                        .readNextStart(ETCD)
                         .configFile()
                         .orElseThrow()
                         .misplaced());
-        assertEquals(Optional.empty(), member().served());
+        assertEquals(Optional.empty(), member().serverCertificate());
     }
 
     @Test
-    void systemdIsAskedOnce() throws Exception {
-        unit("/usr/bin/etcd", 0, "");
+    void discover_runsSystemctlOnce() throws Exception {
+        writeUnit("/usr/bin/etcd", 0, "");
 
         discover();
 
@@ -149,12 +149,12 @@ class EtcdDiscoveryTest {
     }
 
     @Test
-    void laterFilesWinOverEarlierOnesAndOverTheUnit() throws Exception {
-        unit("/usr/bin/etcd", 0, "ETCD_NAME=unit \"ETCD_DATA_DIR=/a b\" ETCD_INITIAL_CLUSTER_STATE=existing");
-        file("default", "ETCD_NAME=default\n");
-        file("conf.d/20.env", "ETCD_NAME=last\n");
-        file("conf.d/10.env", "ETCD_NAME=first\n");
-        file("conf.d/30.txt", "ETCD_NAME=none\n");
+    void discover_laterEnvironmentFiles_takePrecedence() throws Exception {
+        writeUnit("/usr/bin/etcd", 0, "ETCD_NAME=unit \"ETCD_DATA_DIR=/a b\" ETCD_INITIAL_CLUSTER_STATE=existing");
+        writeFile("default", "ETCD_NAME=default\n");
+        writeFile("conf.d/20.env", "ETCD_NAME=last\n");
+        writeFile("conf.d/10.env", "ETCD_NAME=first\n");
+        writeFile("conf.d/30.txt", "ETCD_NAME=none\n");
 
         assertEquals("last", member().settings().name().value());
         assertEquals(
@@ -167,9 +167,9 @@ class EtcdDiscoveryTest {
     }
 
     @Test
-    void configFileIsAllThatCountsAndItsPathBeginsWhereEtcdRuns() throws Exception {
-        unit("/usr/bin/etcd --config-file etcd.yaml --name flagged", 0, "ETCD_DATA_DIR=/ignored");
-        file("etcd.yaml", """
+    void discover_configFile_replacesFlagsAndVariables() throws Exception {
+        writeUnit("/usr/bin/etcd --config-file etcd.yaml --name flagged", 0, "ETCD_DATA_DIR=/ignored");
+        writeFile("etcd.yaml", """
                 name: yaml1
                 listen-client-urls: https://10.9.0.1:2379,https://127.0.0.1:2379
                 advertise-client-urls: https://10.9.0.1:2379
@@ -204,23 +204,23 @@ class EtcdDiscoveryTest {
     }
 
     @Test
-    void configFileThatIsNoYamlIsAnObstacleInOneLine() throws Exception {
-        unit("/usr/bin/etcd --config-file=etcd.yaml", 0, "");
-        file("etcd.yaml", "name: [\n  }");
+    void discover_malformedConfigFile_isBlocking() throws Exception {
+        writeUnit("/usr/bin/etcd --config-file=etcd.yaml", 0, "");
+        writeFile("etcd.yaml", "name: [\n  }");
 
-        Problem problem = discover().problems().get(0);
+        ConfigProblem problem = discover().problems().get(0);
 
         assertTrue(problem.blocking());
-        assertTrue(problem.what().contains("etcd.yaml is not YAML"), problem.what());
-        assertEquals(1, problem.line().lines().count(), problem.line());
+        assertTrue(problem.message().contains("etcd.yaml is not YAML"), problem.message());
+        assertEquals(1, problem.describe().lines().count(), problem.describe());
     }
 
     @Test
-    void endpointMatchesTheCertificateOfTheMember() throws Exception {
+    void discover_choosesEndpointCoveredByCertificate() throws Exception {
         TestCertificates authority = TestCertificates.create(directory.resolve("pki"));
         IssuedCertificate server = authority.issue("node1", List.of("IP:127.0.0.1", "DNS:localhost"));
-        unit("/usr/bin/etcd", 0, "");
-        file("default", """
+        writeUnit("/usr/bin/etcd", 0, "");
+        writeFile("default", """
                 ETCD_LISTEN_CLIENT_URLS=https://0.0.0.0:2379
                 ETCD_ADVERTISE_CLIENT_URLS=https://127.9.9.9:2379
                 ETCD_CERT_FILE=%s
@@ -233,103 +233,103 @@ class EtcdDiscoveryTest {
                 member().endpoint().map(SourcedValue::value));
         assertEquals(
                 List.of("127.0.0.1", "localhost"),
-                member().served().orElseThrow().first().orElseThrow().hosts().stream()
+                member().serverCertificate().orElseThrow().first().orElseThrow().hosts().stream()
                         .sorted()
                         .toList());
     }
 
     /** What is found if this process is running. Without variables, its environment is not readable. */
-    private Result discoverRunning(List<String> words, Optional<String> variables) throws IOException {
-        file("proc/42/cmdline", String.join("\0", words) + "\0");
+    private DiscoveryResult discoverRunning(List<String> argv, Optional<String> variables) throws IOException {
+        writeFile("proc/42/cmdline", String.join("\0", argv) + "\0");
         if (variables.isPresent()) {
-            file("proc/42/environ", variables.get());
+            writeFile("proc/42/environ", variables.get());
         }
-        return discovery(directory.resolve("proc")).ofUnit(ETCD);
+        return discovery(directory.resolve("proc")).discover(ETCD);
     }
 
     @Test
-    void runningProcessWinsAndEqualValuesAreAttributedToTheFiles() throws Exception {
-        unit("/usr/bin/etcd", 42, "");
-        Path settings = file("default", "ETCD_NAME=later\nETCD_DATA_DIR=/data\nETCD_MAX_WALS=x\n");
-        Path unreadable = file("conf.d/1.env", "ETCD_NAME=\"a\n");
+    void discover_runningProcess_takesPrecedence() throws Exception {
+        writeUnit("/usr/bin/etcd", 42, "");
+        Path settings = writeFile("default", "ETCD_NAME=later\nETCD_DATA_DIR=/data\nETCD_MAX_WALS=x\n");
+        Path unreadable = writeFile("conf.d/1.env", "ETCD_NAME=\"a\n");
 
-        Result discovered =
+        DiscoveryResult result =
                 discoverRunning(List.of("/usr/bin/etcd", "--data-dir=/data"), Optional.of("ETCD_NAME=now\0PATH=/\0"));
 
-        EtcdSettings etcd = discovered.member().orElseThrow().settings();
+        EtcdSettings etcd = result.member().orElseThrow().settings();
         assertEquals(new SourcedValue<>("now", "ETCD_NAME of the running process of etcd.service"), etcd.name());
         assertEquals(new SourcedValue<>(Path.of("/data"), "ETCD_DATA_DIR in " + settings), etcd.dataDirectory());
-        assertTrue(discovered.problems().get(0).what().startsWith(unreadable.toString()));
-        assertTrue(discovered.problems().toString().contains("name is 'now' and will be 'later'"));
-        assertTrue(discovered.problems().stream().noneMatch(Problem::blocking), discovered.problems()::toString);
+        assertTrue(result.problems().get(0).message().startsWith(unreadable.toString()));
+        assertTrue(result.problems().toString().contains("name is 'now' and will be 'later'"));
+        assertTrue(result.problems().stream().noneMatch(ConfigProblem::blocking), result.problems()::toString);
     }
 
     @Test
-    void settingsOfAnEtcdThatAScriptStartedComeFromItsProcess() throws Exception {
-        unit(file("bin/etcd", "#!/bin/sh\nexec /usr/bin/etcd\n").toString(), 42, "");
+    void discover_runningBehindScript_readsProcessSettings() throws Exception {
+        writeUnit(writeFile("bin/etcd", "#!/bin/sh\nexec /usr/bin/etcd\n").toString(), 42, "");
 
-        Result discovered = discoverRunning(
+        DiscoveryResult result = discoverRunning(
                 List.of("/usr/bin/etcd", "--advertise-client-urls=http://10.0.0.1:2379"),
                 Optional.of("ETCD_NAME=epsilon\0ETCD_LISTEN_CLIENT_URLS=http://10.0.0.1:2379\0"));
 
-        LocalMember member = discovered.member().orElseThrow();
+        LocalMember member = result.member().orElseThrow();
         assertEquals("epsilon", member.settings().name().value());
         assertEquals(
                 Optional.of(URI.create("http://10.0.0.1:2379")),
                 member.endpoint().map(SourcedValue::value));
-        assertEquals(List.of(), discovered.problems());
+        assertEquals(List.of(), result.problems());
     }
 
     @Test
-    void unreadableEnvironmentIsTakenFromTheFiles() throws Exception {
-        unit("/usr/bin/etcd", 42, "");
-        Path settings = file("default", "ETCD_NAME=node1\n");
+    void discover_unreadableProcessEnvironment_usesFiles() throws Exception {
+        writeUnit("/usr/bin/etcd", 42, "");
+        Path settings = writeFile("default", "ETCD_NAME=node1\n");
 
-        Result discovered = discoverRunning(List.of("/usr/bin/etcd"), Optional.empty());
+        DiscoveryResult result = discoverRunning(List.of("/usr/bin/etcd"), Optional.empty());
 
         assertEquals(
                 new SourcedValue<>("node1", "ETCD_NAME in " + settings),
-                discovered.member().orElseThrow().settings().name());
-        assertEquals(List.of(), discovered.problems());
-        assertTrue(discovered.running());
+                result.member().orElseThrow().settings().name());
+        assertEquals(List.of(), result.problems());
+        assertTrue(result.running());
     }
 
     @Test
-    void processThatIsNotEtcdIsIgnored() throws Exception {
-        unit("/usr/bin/etcd --name=a", ProcessHandle.current().pid(), "");
+    void discover_mainProcessIsNotEtcd_usesUnit() throws Exception {
+        writeUnit("/usr/bin/etcd --name=a", ProcessHandle.current().pid(), "");
 
         assertEquals("a", member().settings().name().value());
     }
 
     @Test
-    void unitThatIsNotThereIsAnObstacleThatSaysWhatToSet() throws Exception {
-        systemctl("printf 'MainPID=0\\nLoadState=not-found\\n'\n");
+    void discover_missingUnit_isBlocking() throws Exception {
+        writeSystemctl("printf 'MainPID=0\\nLoadState=not-found\\n'\n");
 
-        Result discovered = discover();
+        DiscoveryResult result = discover();
 
-        assertEquals(Optional.empty(), discovered.member());
-        assertTrue(discovered.problems().get(0).blocking());
+        assertEquals(Optional.empty(), result.member());
+        assertTrue(result.problems().get(0).blocking());
         assertTrue(
-                discovered.problems().get(0).line().startsWith("systemd has no unit etcd.service"),
-                discovered.problems().toString());
-        assertTrue(discovered.problems().get(0).line().contains("ETCD_AGENT_UNIT"));
+                result.problems().get(0).describe().startsWith("systemd has no unit etcd.service"),
+                result.problems().toString());
+        assertTrue(result.problems().get(0).describe().contains("ETCD_AGENT_UNIT"));
     }
 
     @Test
-    void systemdThatDoesNotAnswerIsAnObstacle() throws Exception {
-        systemctl("echo 'System has not been booted with systemd as init system' >&2; exit 1\n");
+    void discover_systemdUnavailable_reportsProblem() throws Exception {
+        writeSystemctl("echo 'System has not been booted with systemd as init system' >&2; exit 1\n");
 
-        Result discovered = discover();
+        DiscoveryResult result = discover();
 
-        assertEquals(Optional.empty(), discovered.member());
+        assertEquals(Optional.empty(), result.member());
         assertTrue(
-                discovered.problems().get(0).line().contains("systemd cannot be reached"),
-                discovered.problems().toString());
+                result.problems().get(0).describe().contains("systemd cannot be reached"),
+                result.problems().toString());
     }
 
     @Test
-    void childsEnvironmentFileTakesThePlaceOfTheUnit() throws Exception {
-        Path settings = file("etcd.env", """
+    void discover_childProcess_readsEnvironmentFile() throws Exception {
+        Path settings = writeFile("etcd.env", """
                 ETCD_NAME=child1
                 ETCD_DATA_DIR=data
                 ETCD_LISTEN_CLIENT_URLS=http://127.1.2.3:2379
@@ -349,10 +349,11 @@ class EtcdDiscoveryTest {
     }
 
     @Test
-    void childWithoutItsFileIsAnObstacle() {
-        Result discovered = ChildProcessDiscovery.discover(Path.of("/bin/etcd"), directory.resolve("none"), directory);
+    void discover_childProcessWithoutFile_reportsProblem() {
+        DiscoveryResult result =
+                ChildProcessDiscovery.discover(Path.of("/bin/etcd"), directory.resolve("none"), directory);
 
-        assertEquals(Optional.empty(), discovered.member());
-        assertTrue(discovered.problems().get(0).line().endsWith("cannot be read: it does not exist"));
+        assertEquals(Optional.empty(), result.member());
+        assertTrue(result.problems().get(0).describe().endsWith("cannot be read: it does not exist"));
     }
 }

@@ -26,11 +26,11 @@ class LocalMemberTest {
 
     private final List<String> variables = new ArrayList<>();
     private final Map<Path, CertificateFile> certificates = new HashMap<>();
-    private List<String> words = List.of("/usr/bin/etcd");
+    private List<String> argv = List.of("/usr/bin/etcd");
 
     private LocalMember member() {
         EtcdCommand command = new EtcdCommand(
-                words,
+                argv,
                 "in ExecStart of etcd.service",
                 EtcdCommand.environment(variables, "in /etc/default/etcd"),
                 false);
@@ -42,7 +42,7 @@ class LocalMemberTest {
     }
 
     private void certificate(String file, boolean clientAuthentication, String... hosts) {
-        CertificateFacts facts = new CertificateFacts(
+        CertificateFacts info = new CertificateFacts(
                 "CN=node1",
                 false,
                 NOW.minusSeconds(1),
@@ -50,7 +50,7 @@ class LocalMemberTest {
                 List.of(hosts),
                 true,
                 clientAuthentication);
-        certificates.put(Path.of(file), new CertificateFile(Path.of(file), List.of(facts), Optional.empty()));
+        certificates.put(Path.of(file), new CertificateFile(Path.of(file), List.of(info), Optional.empty()));
     }
 
     private static <T> SourcedValue<T> inFile(T value, String variable) {
@@ -58,11 +58,11 @@ class LocalMemberTest {
     }
 
     private String endpoint() {
-        return member().endpoint().map(found -> found.value().toString()).orElse("none");
+        return member().endpoint().map(url -> url.value().toString()).orElse("none");
     }
 
     @Test
-    void etcdThatIsToldNothingHasItsDefaults() {
+    void of_noSettings_usesEtcdDefaults() {
         LocalMember member = member();
 
         assertEquals(
@@ -78,8 +78,8 @@ class LocalMemberTest {
     }
 
     @Test
-    void whatAnotherProgramMaySetIsUncertain() {
-        words = List.of("/usr/bin/docker", "run", "etcd", "--name", "zeta");
+    void of_wrapper_marksDefaultsUncertain() {
+        argv = List.of("/usr/bin/docker", "run", "etcd", "--name", "zeta");
         set("ETCD_ADVERTISE_CLIENT_URLS=http://10.0.0.1:2379");
 
         EtcdSettings settings = member().settings();
@@ -92,8 +92,8 @@ class LocalMemberTest {
     }
 
     @Test
-    void aFlagWinsOverItsVariableAndWhatIsEmptyIsNotSet() {
-        words = List.of("/usr/bin/etcd", "--name", "from-flag");
+    void of_prefersFlagsAndIgnoresEmptyValues() {
+        argv = List.of("/usr/bin/etcd", "--name", "from-flag");
         set("ETCD_NAME=from-variable", "ETCD_DATA_DIR=");
 
         EtcdSettings settings = member().settings();
@@ -104,14 +104,14 @@ class LocalMemberTest {
 
     @ParameterizedTest
     @CsvSource({"0, 2147483648", "8589934592, 8589934592", "-1, -1", "8G, -1"})
-    void quotaIsAsEtcdTakesIt(String set, long bytesOrNone) {
-        set("ETCD_QUOTA_BACKEND_BYTES=" + set);
+    void quotaBytes_followsEtcdSemantics(String value, long bytesOrNone) {
+        set("ETCD_QUOTA_BACKEND_BYTES=" + value);
 
         assertEquals(bytesOrNone, member().quotaBytes().orElse(-1));
     }
 
     @Test
-    void placesOfMetricsLogAndCertificatesAreFoundWhereTheyAre() {
+    void of_resolvesMetricsLogAndCertificateLocations() {
         assertEquals(List.of(), member().metricsUrls());
         assertEquals(List.of(), member().certificateFiles());
         assertEquals(Optional.empty(), member().logFile());
@@ -136,7 +136,7 @@ class LocalMemberTest {
     }
 
     @Test
-    void kubespraysLayoutIsUnderstood() {
+    void of_kubesprayLayout_findsEndpointAndTlsFiles() {
         set(
                 "ETCD_NAME=etcd1",
                 "ETCD_DATA_DIR=/var/lib/etcd",
@@ -166,12 +166,13 @@ class LocalMemberTest {
         assertEquals(
                 Optional.of(inFile(Path.of("/etc/ssl/etcd/ssl/member-node1-key.pem"), "ETCD_KEY_FILE")), member.key());
         assertEquals(
-                List.of(URI.create("https://10.0.0.2:2379")), member.othersAt(URI.create("https://127.0.0.1:2379")));
-        assertEquals(List.of(), ConfigWarnings.ofMember("etcd.service", member));
+                List.of(URI.create("https://10.0.0.2:2379")),
+                member.guessPeerClientUrls(URI.create("https://127.0.0.1:2379")));
+        assertEquals(List.of(), ConfigWarnings.checkMember("etcd.service", member));
     }
 
     @Test
-    void serverCertificateThatClientsMayNotUseIsReplacedByEtcdctls() {
+    void of_serverOnlyCertificate_usesEtcdctlCertificate() {
         set(
                 "ETCD_ADVERTISE_CLIENT_URLS=https://10.0.0.1:2379",
                 "ETCD_LISTEN_CLIENT_URLS=https://10.0.0.1:2379",
@@ -189,7 +190,7 @@ class LocalMemberTest {
 
     /** etcd requires client certificates as soon as it has a CA for them, and only then. */
     @Test
-    void noCertificateIsPresentedToAnEtcdThatRequiresNone() {
+    void of_clientAuthDisabled_usesNoCertificate() {
         set(
                 "ETCD_ADVERTISE_CLIENT_URLS=https://10.0.0.1:2379",
                 "ETCD_LISTEN_CLIENT_URLS=https://10.0.0.1:2379",
@@ -202,7 +203,7 @@ class LocalMemberTest {
     }
 
     @Test
-    void certificateOfAutoTlsIsItsOwnCa() {
+    void of_autoTls_trustsGeneratedCertificate() {
         set("ETCD_LISTEN_CLIENT_URLS=https://10.0.0.1:2379", "ETCD_AUTO_TLS=true", "ETCD_DATA_DIR=/data");
 
         assertEquals(Optional.of(inFile(Path.of("/data/fixtures/client/cert.pem"), "ETCD_AUTO_TLS")), member().ca());
@@ -222,7 +223,7 @@ class LocalMemberTest {
                 "unix:///run/etcd.sock | http://10.0.0.1:2379 | none",
                 "unix:///run/etcd.sock,http://10.0.0.1:4001 | http://10.0.0.1:2379 | http://10.0.0.1:4001",
             })
-    void agentConnectsToWhereTheMemberListens(String listen, String advertise, String endpoint) {
+    void endpoint_prefersListenAddress(String listen, String advertise, String endpoint) {
         set("ETCD_LISTEN_CLIENT_URLS=" + listen, "ETCD_ADVERTISE_CLIENT_URLS=" + advertise);
 
         assertEquals(endpoint, endpoint());
@@ -240,7 +241,7 @@ class LocalMemberTest {
                 // Valid for none of them: the first one, and a reported problem.
                 "elsewhere | https://127.0.0.1:2379",
             })
-    void agentConnectsToAHostInTheCertificate(String hosts, String endpoint) {
+    void endpoint_prefersHostInCertificate(String hosts, String endpoint) {
         set(
                 "ETCD_LISTEN_CLIENT_URLS=https://0.0.0.0:2379",
                 "ETCD_ADVERTISE_CLIENT_URLS=https://10.0.0.1:2379,https://etcd.example:2379",
@@ -251,26 +252,26 @@ class LocalMemberTest {
     }
 
     @Test
-    void memberWithAnotherNameIsAMismatch() {
+    void describeNameMismatch_differentName_returnsMessage() {
         set("ETCD_NAME=node1");
 
-        assertEquals(Optional.empty(), member().mismatch(answering("node1")));
-        assertEquals(Optional.empty(), member().mismatch(answering("")));
+        assertEquals(Optional.empty(), member().describeNameMismatch(responder("node1")));
+        assertEquals(Optional.empty(), member().describeNameMismatch(responder("")));
         assertEquals(
                 "This node's member is named node1 (ETCD_NAME in /etc/default/etcd), but node2 (7) answers at its"
                         + " endpoint: the endpoint belongs to another member, or etcd was not restarted after it got"
                         + " this name; see: etcd-agent --check-config",
-                member().mismatch(answering("node2")).orElse(""));
+                member().describeNameMismatch(responder("node2")).orElse(""));
     }
 
     @Test
-    void uncertainNameIsNoMismatch() {
-        words = List.of("/bin/sh", "-c", "etcd", "--name", "a");
+    void describeNameMismatch_uncertainName_returnsEmpty() {
+        argv = List.of("/bin/sh", "-c", "etcd", "--name", "a");
 
-        assertEquals(Optional.empty(), member().mismatch(answering("a")));
+        assertEquals(Optional.empty(), member().describeNameMismatch(responder("a")));
     }
 
-    private static Member answering(String name) {
+    private static Member responder(String name) {
         return new Member(new MemberId(7), name, List.of(), List.of(), false);
     }
 }

@@ -20,116 +20,121 @@ import org.junit.jupiter.api.Test;
 class ConfiguredMemberTest {
 
     private static final ConfiguredMember M1 = SampleCluster.configured("m1", Optional.of(id(1)), peerUrl(1));
-    private static final ConfiguredMember NEVER_HEARD = SampleCluster.configured("m1", Optional.empty(), peerUrl(1));
+    private static final ConfiguredMember M1_WITHOUT_ID = SampleCluster.configured("m1", Optional.empty(), peerUrl(1));
 
-    private static final Member ONE = SampleCluster.member(1, "m1", false);
-    private static final Member TWO = SampleCluster.member(2, "m2", false);
+    private static final Member MEMBER_1 = SampleCluster.member(1, "m1", false);
+    private static final Member MEMBER_2 = SampleCluster.member(2, "m2", false);
 
     @Test
-    void itsPeerUrlTellsItsEntry() {
-        Optional<MemberId> heard = Optional.of(id(1));
-        for (ConfiguredMember own : List.of(M1, NEVER_HEARD)) {
-            assertListed(ONE, own);
-            assertListed(SampleCluster.member(1, "", true), own);
-            assertListed(SampleCluster.member(1, "", false), own);
+    void findIn_matchingPeerUrl_returnsEntry() {
+        Optional<MemberId> lastKnownId = Optional.of(id(1));
+        for (ConfiguredMember configured : List.of(M1, M1_WITHOUT_ID)) {
+            assertListed(MEMBER_1, configured);
+            assertListed(SampleCluster.member(1, "", true), configured);
+            assertListed(SampleCluster.member(1, "", false), configured);
         }
-        assertListed(ONE, SampleCluster.configured("m1", Optional.of(id(7)), peerUrl(1)));
-        Member several = new Member(id(1), "m1", List.of(peerUrl(1), peerUrl(8)), List.of(), false);
-        assertListed(several, SampleCluster.configured("m1", heard, peerUrl(9), peerUrl(1)));
+        assertListed(MEMBER_1, SampleCluster.configured("m1", Optional.of(id(7)), peerUrl(1)));
+        Member multiUrl = new Member(id(1), "m1", List.of(peerUrl(1), peerUrl(8)), List.of(), false);
+        assertListed(multiUrl, SampleCluster.configured("m1", lastKnownId, peerUrl(9), peerUrl(1)));
         Member upperCase = new Member(id(1), "m1", List.of(URI.create("http://ETCD-1.test:2380")), List.of(), false);
-        assertListed(upperCase, SampleCluster.configured("m1", heard, URI.create("http://etcd-1.test:2380")));
+        assertListed(upperCase, SampleCluster.configured("m1", lastKnownId, URI.create("http://etcd-1.test:2380")));
     }
 
-    private static void assertListed(Member entry, ConfiguredMember own) {
-        assertEquals(new ConfiguredMember.Listing.Listed(entry), own.findIn(list(TWO, entry)));
-    }
-
-    @Test
-    void aMemberThatWasHeardAndIsOnNoListIsGone() {
-        assertEquals(new ConfiguredMember.Listing.Removed(id(1)), M1.findIn(list(TWO)));
+    private static void assertListed(Member entry, ConfiguredMember configured) {
+        assertEquals(new ConfiguredMember.Membership.Listed(entry), configured.findIn(list(MEMBER_2, entry)));
     }
 
     @Test
-    void whatMayOrMayNotBeItIsUnclearAndToldWithWhatToDo() {
-        assertUnclear(
+    void findIn_knownIdNotListed_returnsRemoved() {
+        assertEquals(new ConfiguredMember.Membership.Removed(id(1)), M1.findIn(list(MEMBER_2)));
+    }
+
+    @Test
+    void findIn_conflictingEntries_returnsAmbiguous() {
+        assertAmbiguous(
                 "http://127.0.0.1:2380",
                 "etcdctl member add m1 --learner --peer-urls=http://127.0.0.1:2380",
-                NEVER_HEARD,
-                TWO);
+                M1_WITHOUT_ID,
+                MEMBER_2);
         Member otherName = SampleCluster.member(1, "m8", false);
-        assertUnclear("m8 (8000000000000001)", "ETCD_NAME", M1, TWO, otherName);
-        assertUnclear("is configured with the name m1", "ETCD_NAME", M1, TWO, otherName);
-        Member elsewhere = SampleCluster.member(7, "m1", false);
-        assertUnclear("m1 (8000000000000007)", "member update 8000000000000007", NEVER_HEARD, TWO, elsewhere);
-        assertUnclear("http://127.0.0.7:2380", "member update 8000000000000007", NEVER_HEARD, TWO, elsewhere);
+        assertAmbiguous("m8 (8000000000000001)", "ETCD_NAME", M1, MEMBER_2, otherName);
+        assertAmbiguous("is configured with the name m1", "ETCD_NAME", M1, MEMBER_2, otherName);
+        Member otherUrl = SampleCluster.member(7, "m1", false);
+        assertAmbiguous("m1 (8000000000000007)", "member update 8000000000000007", M1_WITHOUT_ID, MEMBER_2, otherUrl);
+        assertAmbiguous("http://127.0.0.7:2380", "member update 8000000000000007", M1_WITHOUT_ID, MEMBER_2, otherUrl);
         Member moved = new Member(id(1), "m8", List.of(peerUrl(8)), List.of(), false);
-        assertUnclear("m8 (8000000000000001)", "etcdctl member update 8000000000000001", M1, TWO, moved);
-        assertUnclear(
+        assertAmbiguous("m8 (8000000000000001)", "etcdctl member update 8000000000000001", M1, MEMBER_2, moved);
+        assertAmbiguous(
                 "belong to several members: m1 (8000000000000001), m2 (8000000000000002)",
                 "",
                 SampleCluster.configured("m1", Optional.of(id(1)), peerUrl(1), peerUrl(2)),
-                ONE,
-                TWO);
+                MEMBER_1,
+                MEMBER_2);
     }
 
     /** Its disk is new, and the cluster was rebuilt without it. */
     @Test
-    void aMemberThatWasNeverHeardAndIsOnNoListCanHaveAnIdOfItsOwn() {
-        ConfiguredMember other = SampleCluster.configured("m3", Optional.empty(), peerUrl(3));
-        Optional<MemberList> rebuilt = Optional.of(list(TWO));
+    void withFallbackId_unknownUnlistedMember_derivesUniqueId() {
+        ConfiguredMember m3 = SampleCluster.configured("m3", Optional.empty(), peerUrl(3));
+        Optional<MemberList> rebuilt = Optional.of(list(MEMBER_2));
 
-        MemberId id = NEVER_HEARD.withAnId(rebuilt).remembered().orElseThrow();
+        MemberId id = M1_WITHOUT_ID.withFallbackId(rebuilt).lastKnownId().orElseThrow();
 
         assertEquals(
-                new ConfiguredMember.Listing.Removed(id),
-                NEVER_HEARD.withAnId(rebuilt).findIn(rebuilt.get()));
-        assertNotEquals(id, other.withAnId(rebuilt).remembered().orElseThrow());
-        assertEquals(M1, M1.withAnId(rebuilt));
-        assertEquals(NEVER_HEARD, NEVER_HEARD.withAnId(Optional.of(list(ONE, TWO))));
-        assertEquals(NEVER_HEARD, NEVER_HEARD.withAnId(Optional.empty()));
+                new ConfiguredMember.Membership.Removed(id),
+                M1_WITHOUT_ID.withFallbackId(rebuilt).findIn(rebuilt.get()));
+        assertNotEquals(id, m3.withFallbackId(rebuilt).lastKnownId().orElseThrow());
+        assertEquals(M1, M1.withFallbackId(rebuilt));
+        assertEquals(M1_WITHOUT_ID, M1_WITHOUT_ID.withFallbackId(Optional.of(list(MEMBER_1, MEMBER_2))));
+        assertEquals(M1_WITHOUT_ID, M1_WITHOUT_ID.withFallbackId(Optional.empty()));
     }
 
-    private static void assertUnclear(String why, String remedy, ConfiguredMember own, Member... members) {
-        ConfiguredMember.Listing.Unclear unclear =
-                assertInstanceOf(ConfiguredMember.Listing.Unclear.class, own.findIn(list(members)));
-        assertTrue(unclear.why().contains(why), unclear.why());
-        assertTrue(unclear.remedy().contains(remedy), unclear.remedy());
+    private static void assertAmbiguous(String reason, String remedy, ConfiguredMember configured, Member... members) {
+        ConfiguredMember.Membership.Ambiguous ambiguous =
+                assertInstanceOf(ConfiguredMember.Membership.Ambiguous.class, configured.findIn(list(members)));
+        assertTrue(ambiguous.reason().contains(reason), ambiguous.reason());
+        assertTrue(ambiguous.remedy().contains(remedy), ambiguous.remedy());
     }
 
     // ---- at a wrong endpoint ----
 
     @Test
-    void anotherMemberAtTheLocalEndpointIsSeenByItsName() {
+    void findMismatchedEntry_otherMemberAtEndpoint_returnsEntry() {
         SampleCluster cluster = SampleCluster.of(3).local(Optional.of(id(2)));
 
-        assertEquals(Optional.of(ONE), M1.otherThanLocal(cluster.cluster()));
-        assertEquals(Optional.empty(), M1.otherThanLocal(SampleCluster.of(3).cluster()));
+        assertEquals(Optional.of(MEMBER_1), M1.findMismatchedEntry(cluster.cluster()));
+        assertEquals(
+                Optional.empty(), M1.findMismatchedEntry(SampleCluster.of(3).cluster()));
     }
 
     @Test
-    void aMemberThatWasRenamedAndNotRestartedSinceIsNoOtherOne() {
+    void findMismatchedEntry_renamedMember_returnsEmpty() {
         ConfiguredMember renamed = SampleCluster.configured("new", Optional.of(id(1)), peerUrl(1));
 
         assertEquals(
-                Optional.empty(), renamed.otherThanLocal(SampleCluster.of(3).cluster()));
+                Optional.empty(),
+                renamed.findMismatchedEntry(SampleCluster.of(3).cluster()));
     }
 
     /** A copied file may have the name of another host. */
     @Test
-    void theMemberWithOurPeerUrlIsOursWhateverItsName() {
+    void findMismatchedEntry_matchingPeerUrl_ignoresName() {
         ConfiguredMember misnamed = SampleCluster.configured("m3", Optional.of(id(1)), peerUrl(1));
 
         assertEquals(
-                Optional.empty(), misnamed.otherThanLocal(SampleCluster.of(3).cluster()));
+                Optional.empty(),
+                misnamed.findMismatchedEntry(SampleCluster.of(3).cluster()));
     }
 
     @Test
-    void whileNobodyKnowsWhoAnswersNoOtherOneDoes() {
+    void findMismatchedEntry_unknownLocalMember_returnsEmpty() {
         assertEquals(
                 Optional.empty(),
-                M1.otherThanLocal(SampleCluster.of(3).local(Optional.empty()).cluster()));
+                M1.findMismatchedEntry(
+                        SampleCluster.of(3).local(Optional.empty()).cluster()));
         assertEquals(
-                Optional.empty(), M1.otherThanLocal(SampleCluster.of(3).noList().cluster()));
+                Optional.empty(),
+                M1.findMismatchedEntry(SampleCluster.of(3).noList().cluster()));
     }
 
     private static MemberList list(Member... members) {

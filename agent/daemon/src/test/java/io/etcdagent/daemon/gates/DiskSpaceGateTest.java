@@ -30,38 +30,39 @@ class DiskSpaceGateTest {
         // etcd 3.3 reports no size in use
         "1000, 0, 500, false"
     })
-    void aKnownShortageCannotBeOverridden(long size, long inUse, long free, boolean passes) {
+    void check_knownShortage_cannotBeOverridden(long size, long inUse, long free, boolean passes) {
         ClusterView cluster =
                 SampleCluster.of(3).backend(1, size * MIB, inUse * MIB).cluster();
         OptionalLong freeBytes = OptionalLong.of(free * MIB);
 
         assertEquals(
                 passes,
-                DiskSpaceGate.forLocalMember(cluster, freeBytes, OVERRIDE).passed());
+                DiskSpaceGate.checkLocalMember(cluster, freeBytes, OVERRIDE).passed());
         assertEquals(
                 passes,
-                DiskSpaceGate.underAlarm(cluster.observation(id(1)).orElseThrow(), false, freeBytes)
+                DiskSpaceGate.checkForAlarmClearing(cluster.observation(id(1)).orElseThrow(), false, freeBytes)
                         .passed());
     }
 
     @Test
-    void theMissingAmountIsNamed() {
+    void check_shortage_reportsMissingBytes() {
         ClusterView cluster =
                 SampleCluster.of(3).backend(1, 100 * MIB, 100 * MIB).cluster();
 
-        GateView gate = DiskSpaceGate.forLocalMember(cluster, OptionalLong.of(74 * MIB), Set.of());
+        GateView gate = DiskSpaceGate.checkLocalMember(cluster, OptionalLong.of(74 * MIB), Set.of());
 
         assertTrue(gate.evidence().contains(FileSize.format(100 * MIB)), gate::evidence);
     }
 
     @Test
-    void unknownSpaceFailsUnlessTheOperatorVouchesForIt() {
+    void check_unknownFreeSpace_failsUnlessOverridden() {
         ClusterView cluster = SampleCluster.of(3).cluster();
         OptionalLong unknown = OptionalLong.empty();
 
-        assertFalse(DiskSpaceGate.forLocalMember(cluster, unknown, Set.of()).passed());
-        assertTrue(DiskSpaceGate.forLocalMember(cluster, unknown, OVERRIDE).passed());
-        assertFalse(DiskSpaceGate.underAlarm(cluster.observation(id(2)).orElseThrow(), false, unknown)
-                .passed());
+        assertFalse(DiskSpaceGate.checkLocalMember(cluster, unknown, Set.of()).passed());
+        assertTrue(DiskSpaceGate.checkLocalMember(cluster, unknown, OVERRIDE).passed());
+        assertFalse(
+                DiskSpaceGate.checkForAlarmClearing(cluster.observation(id(2)).orElseThrow(), false, unknown)
+                        .passed());
     }
 }

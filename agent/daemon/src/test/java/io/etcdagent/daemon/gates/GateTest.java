@@ -10,15 +10,15 @@ import org.junit.jupiter.api.Test;
 
 class GateTest {
 
-    private static final GateView LEADER = closed(GateId.ONE_LEADER, "Two leaders.");
+    private static final GateView LEADER = failed(GateId.ONE_LEADER, "Two leaders.");
 
     @Test
-    void onlyASoftGateThatIsClosedCanBeOverridden() {
+    void check_overrides_applyOnlyToFailedSoftGates() {
         List<Gate<String>> gates = List.of(
-                Gate.hard(GateId.ONE_LEADER, seen -> Gate.closed(seen, "wait")),
-                Gate.soft(GateId.NO_ALARM, seen -> Gate.closed(seen, "clear it")),
-                Gate.soft(GateId.CAUGHT_UP, seen -> Gate.closed(seen, "wait")),
-                Gate.soft(GateId.SETTLED, Gate::open));
+                Gate.hard(GateId.ONE_LEADER, evidence -> Gate.fail(evidence, "wait")),
+                Gate.soft(GateId.NO_ALARM, evidence -> Gate.fail(evidence, "clear it")),
+                Gate.soft(GateId.CAUGHT_UP, evidence -> Gate.fail(evidence, "wait")),
+                Gate.soft(GateId.SETTLED, Gate::pass));
         assertEquals(
                 List.of(
                         new GateView(GateId.ONE_LEADER, true, false, "evidence", "wait", false),
@@ -29,22 +29,22 @@ class GateTest {
     }
 
     @Test
-    void aSummaryHasAllNamesAndTheEvidenceThatExplainsMost() {
+    void summary_listsRootCauses() {
         assertEquals("one-leader: Two leaders", Gate.summary(List.of(LEADER)));
         assertEquals(
                 "one-leader, no-alarm (one-leader: Two leaders)",
-                Gate.summary(List.of(LEADER, closed(GateId.NO_ALARM, "An alarm."))));
+                Gate.summary(List.of(LEADER, failed(GateId.NO_ALARM, "An alarm."))));
         assertEquals(
                 "one-leader, no-other-disruption (no-other-disruption: m2 is down)",
-                Gate.summary(List.of(LEADER, closed(GateId.NO_OTHER_DISRUPTION, "m2 is down."))));
+                Gate.summary(List.of(LEADER, failed(GateId.NO_OTHER_DISRUPTION, "m2 is down."))));
         assertEquals(
                 "no-other-disruption, cluster-reachable (cluster-reachable: No quorum)",
                 Gate.summary(List.of(
-                        closed(GateId.NO_OTHER_DISRUPTION, "m2 is down."),
-                        closed(GateId.CLUSTER_REACHABLE, "No quorum."))));
+                        failed(GateId.NO_OTHER_DISRUPTION, "m2 is down."),
+                        failed(GateId.CLUSTER_REACHABLE, "No quorum."))));
     }
 
-    private static GateView closed(GateId name, String evidence) {
+    private static GateView failed(GateId name, String evidence) {
         return new GateView(name, true, false, evidence, "wait", false);
     }
 }

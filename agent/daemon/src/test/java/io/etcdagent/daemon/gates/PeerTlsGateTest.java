@@ -14,7 +14,7 @@ class PeerTlsGateTest {
 
     @ParameterizedTest
     @EnumSource(TlsFailure.class)
-    void oneFailedHandshakeWithAHealthyPeerPreventsARestart(TlsFailure failure) {
+    void check_failedPeerHandshake_fails(TlsFailure failure) {
         ClusterView healthy = SampleCluster.of(3).cluster();
         ClusterView rejected = healthy.withNewConnections(
                 healthy.observations(), Map.of(SampleCluster.member(2, "m2", false), failure));

@@ -16,7 +16,7 @@ import io.etcdagent.daemon.gates.RebuildGates.DataSource;
 import io.etcdagent.daemon.gates.RebuildGates.Lag;
 import io.etcdagent.daemon.gates.RebuildGates.LocalState;
 import io.etcdagent.daemon.gates.RebuildGates.Peer;
-import io.etcdagent.daemon.gates.RebuildGates.Situation;
+import io.etcdagent.daemon.gates.RebuildGates.RebuildContext;
 import io.etcdagent.daemon.gates.RebuildGates.WalState;
 import io.etcdagent.daemon.testing.SampleCluster;
 import io.etcdagent.protocol.GateId;
@@ -36,18 +36,18 @@ class RebuildGatesTest {
     private SampleCluster cluster =
             SampleCluster.of(3).readFails(1).silent(2).silent(3).listAge(Duration.ofMinutes(5));
     private Optional<String> otherClusters = Optional.empty();
-    private List<Peer> peers = List.of(silent(DEAD), silent(DEAD));
+    private List<Peer> peers = List.of(unresponsive(DEAD), unresponsive(DEAD));
     private LocalState local = new LocalState(true, OptionalLong.of(41));
     private DataSource source = new DataSource("db", 41, 50, Set.of(), Optional.empty());
     private Lag lag = new Lag(OptionalLong.of(50), 50);
     private WalState wal = new WalState.Backlog(0, 0);
-    private Optional<String> damage = Optional.empty();
+    private Optional<String> corruption = Optional.empty();
     private Confirmation confirmation = new Confirmation("1f", Optional.of("1f"), false);
 
     /** The operator has confirmed that the peers are lost, unless a test is about that. */
     private boolean lossConfirmed = true;
 
-    private static Peer silent(Liveness liveness) {
+    private static Peer unresponsive(Liveness liveness) {
         return new Peer("peer", true, liveness, OptionalLong.empty(), OptionalLong.empty());
     }
 
@@ -56,7 +56,7 @@ class RebuildGatesTest {
     }
 
     private List<GateView> failed(Set<GateId> overrides) {
-        Situation now = new Situation(
+        RebuildContext context = new RebuildContext(
                 cluster.seen(),
                 otherClusters,
                 peers,
@@ -64,89 +64,91 @@ class RebuildGatesTest {
                 source,
                 lag,
                 wal,
-                damage,
+                corruption,
                 confirmation,
                 SampleCluster.BY_HAND);
-        Set<GateId> all = new HashSet<>(overrides);
+        Set<GateId> allOverrides = new HashSet<>(overrides);
         if (lossConfirmed) {
-            all.add(GateId.MEMBERS_LOST);
+            allOverrides.add(GateId.MEMBERS_LOST);
         }
-        return Gate.closedAmong(Gate.check(RebuildGates.GATES, now, all));
+        return Gate.failed(Gate.check(RebuildGates.GATES, context, allOverrides));
     }
 
     private void assertPasses() {
         assertEquals(List.of(), failed(Set.of()));
     }
 
-    private GateView assertNoOverrideHelps(GateId gate) {
+    private GateView assertHardFailure(GateId gate) {
         List<GateView> failed = failed(Gate.overridable(RebuildGates.GATES));
-        assertEquals(gate.wireName(), Gate.joinedNames(failed));
+        assertEquals(gate.wireName(), Gate.joinNames(failed));
         return failed.get(0);
     }
 
     private GateView assertSuggestsOverride(GateId gate) {
         List<GateView> failed = failed(Set.of());
-        assertEquals(gate.wireName(), Gate.joinedNames(failed));
+        assertEquals(gate.wireName(), Gate.joinNames(failed));
         assertEquals(RetryOption.override(gate), failed.get(0).retryWith());
         assertEquals(List.of(), failed(Set.of(gate)));
         return failed.get(0);
     }
 
-    private void fiveMembers(Peer survivor) {
+    private void useFiveMembers(Peer survivor) {
         cluster = SampleCluster.of(5).readFails(1).silent(2).silent(3).silent(4).silent(5);
-        peers = List.of(survivor, silent(DEAD), silent(DEAD), silent(DEAD));
+        peers = List.of(survivor, unresponsive(DEAD), unresponsive(DEAD), unresponsive(DEAD));
     }
 
     @Test
-    void theNewestSurvivorPasses() {
+    void check_survivorWithLatestData_passes() {
         assertPasses();
-        fiveMembers(responding(41));
+        useFiveMembers(responding(41));
         assertPasses();
     }
 
     @Test
-    void aClusterWithAQuorumIsNotRebuilt() {
+    void noQuorum_clusterHasQuorum_fails() {
         cluster = SampleCluster.lost(3);
 
-        assertNull(assertNoOverrideHelps(GateId.NO_QUORUM).retryWith());
+        assertNull(assertHardFailure(GateId.NO_QUORUM).retryWith());
     }
 
     /** They refuse the agent's certificate or login, or only listen. */
     @Test
-    void aQuorumOfRunningVotersIsNotLostEvenIfNoneResponds() {
-        peers = List.of(silent(ALIVE), silent(DEAD));
-        assertNoOverrideHelps(GateId.NO_QUORUM);
+    void noQuorum_unresponsiveButRunningQuorum_fails() {
+        peers = List.of(unresponsive(ALIVE), unresponsive(DEAD));
+        assertHardFailure(GateId.NO_QUORUM);
 
-        peers = List.of(silent(ALIVE), silent(ALIVE));
+        peers = List.of(unresponsive(ALIVE), unresponsive(ALIVE));
         local = new LocalState(false, OptionalLong.empty());
-        assertNoOverrideHelps(GateId.NO_QUORUM);
+        assertHardFailure(GateId.NO_QUORUM);
 
         cluster = SampleCluster.of(3).noList();
-        assertNoOverrideHelps(GateId.NO_QUORUM);
+        assertHardFailure(GateId.NO_QUORUM);
     }
 
     @Test
-    void aRunningLearnerMakesNoQuorumButMayHaveNewerData() {
+    void latestData_runningLearner_requiresOverride() {
         peers = List.of(
-                silent(DEAD), silent(DEAD), new Peer("l", false, ALIVE, OptionalLong.empty(), OptionalLong.empty()));
+                unresponsive(DEAD),
+                unresponsive(DEAD),
+                new Peer("l", false, ALIVE, OptionalLong.empty(), OptionalLong.empty()));
 
         assertSuggestsOverride(GateId.LATEST_DATA);
     }
 
     @Test
-    void anUnreachableVoterIsNotDead() {
+    void membersLost_unreachableVoter_requiresOverride() {
         lossConfirmed = false;
         local = new LocalState(false, OptionalLong.of(41));
-        peers = List.of(responding(41), silent(DEAD));
+        peers = List.of(responding(41), unresponsive(DEAD));
         assertPasses();
 
-        peers = List.of(responding(41), silent(UNKNOWN));
+        peers = List.of(responding(41), unresponsive(UNKNOWN));
 
         assertSuggestsOverride(GateId.MEMBERS_LOST);
     }
 
     @Test
-    void aNodeCannotKnowWhatAQuorumOfTheOthersCommitted() {
+    void membersLost_quorumOfPeersDown_requiresOverride() {
         lossConfirmed = false;
         assertSuggestsOverride(GateId.MEMBERS_LOST);
 
@@ -155,24 +157,24 @@ class RebuildGatesTest {
     }
 
     @Test
-    void aSurvivorThatListensButDoesNotRespondMayHaveNewerData() {
-        fiveMembers(silent(ALIVE));
+    void latestData_unresponsiveSurvivor_requiresOverride() {
+        useFiveMembers(unresponsive(ALIVE));
 
         assertSuggestsOverride(GateId.LATEST_DATA);
     }
 
     @Test
-    void aHigherRevisionOfAPeerOrOfTheLocalDataIsLostOnlyByOverride() {
-        fiveMembers(responding(42));
+    void latestData_higherRevisionElsewhere_requiresOverride() {
+        useFiveMembers(responding(42));
         assertSuggestsOverride(GateId.LATEST_DATA);
 
-        fiveMembers(responding(41));
+        useFiveMembers(responding(41));
         local = new LocalState(true, OptionalLong.of(42));
         assertSuggestsOverride(GateId.LATEST_DATA);
     }
 
     @Test
-    void theLossIsStatedInEntries() {
+    void latestData_laggingSource_reportsLostEntries() {
         lag = new Lag(OptionalLong.of(22), 134);
         assertTrue(assertSuggestsOverride(GateId.LATEST_DATA).evidence().contains("112"));
 
@@ -182,7 +184,7 @@ class RebuildGatesTest {
     }
 
     @Test
-    void committedWritesThatAreOnlyInTheWalAreLostOnlyByOverride() {
+    void walApplied_committedBacklog_requiresOverride() {
         wal = new WalState.Backlog(28, 0);
         assertSuggestsOverride(GateId.WAL_APPLIED);
 
@@ -194,54 +196,54 @@ class RebuildGatesTest {
     }
 
     @Test
-    void aClusterThatWasRebuiltElsewhereIsJoined() {
+    void noQuorum_rebuiltElsewhere_suggestsJoin() {
         otherClusters = Optional.of("cluster 1f at http://127.0.0.2:2379");
 
-        assertTrue(String.valueOf(assertNoOverrideHelps(GateId.NO_QUORUM).remedy())
+        assertTrue(String.valueOf(assertHardFailure(GateId.NO_QUORUM).remedy())
                 .endsWith(OtherClusters.joinCommand(SampleCluster.BY_HAND.unit())));
     }
 
     @Test
-    void whereAnotherClusterIsServedAtTheOwnEndpointNothingIsTakenFromIt() {
+    void noQuorum_otherClusterAtLocalEndpoint_fails() {
         cluster = cluster.servedBy(id(9), new ClusterId(0xbad));
 
-        assertNoOverrideHelps(GateId.NO_QUORUM);
+        assertHardFailure(GateId.NO_QUORUM);
     }
 
     @Test
-    void damagedDataIsUsedOnlyByOverride() {
-        damage = Optional.of("at byte 4096: page 1 is not a meta page");
+    void intactData_corruptSource_requiresOverride() {
+        corruption = Optional.of("at byte 4096: page 1 is not a meta page");
 
         assertSuggestsOverride(GateId.INTACT_DATA);
     }
 
     @Test
-    void withoutUsableDataABackupIsNamedAsTheWayOut() {
+    void dataSource_unreadable_suggestsBackup() {
         source = DataSource.unreadable("There is no usable data: /data does not exist.");
 
-        assertEquals(GateId.DATA_SOURCE.wireName(), Gate.joinedNames(failed(Set.of())));
-        assertTrue(String.valueOf(assertNoOverrideHelps(GateId.DATA_SOURCE).remedy())
-                .contains("--backup FILE"));
+        assertEquals(GateId.DATA_SOURCE.wireName(), Gate.joinNames(failed(Set.of())));
+        assertTrue(
+                String.valueOf(assertHardFailure(GateId.DATA_SOURCE).remedy()).contains("--backup FILE"));
     }
 
     @Test
-    void onlyADryRunNeedNotNameTheCluster() {
+    void confirmed_missingName_passesOnlyInDryRun() {
         confirmation = new Confirmation("1f", Optional.empty(), true);
         assertPasses();
 
         confirmation = new Confirmation("1f", Optional.empty(), false);
-        assertNoOverrideHelps(GateId.CONFIRMED);
+        assertHardFailure(GateId.CONFIRMED);
 
         confirmation = new Confirmation("1f", Optional.of("etcd-cluster"), false);
         assertEquals(
                 new RetryOption("--confirm", "1f"),
-                assertNoOverrideHelps(GateId.CONFIRMED).retryWith());
+                assertHardFailure(GateId.CONFIRMED).retryWith());
     }
 
     @Test
-    void aUnitThatIsNotKnownIsNotTouched() {
+    void unitKnown_missingUnitState_fails() {
         cluster.unit(Optional.empty());
 
-        assertNoOverrideHelps(GateId.UNIT_KNOWN);
+        assertHardFailure(GateId.UNIT_KNOWN);
     }
 }

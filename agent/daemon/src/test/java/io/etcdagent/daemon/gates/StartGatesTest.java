@@ -22,83 +22,95 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
 
-class StartGatesTest extends GateTable {
+class StartGatesTest extends AbstractGatesTest {
 
-    private static final String SILENT = "same-member local-linearizable-read applied-caught-up";
-    private static final String NOT_RUNNING = "unit-active restarted applied-caught-up";
-    private static final ClusterId FOREIGN = new ClusterId(0xbad);
+    private static final String UNREACHABLE_GATES = "same-member local-linearizable-read applied-caught-up";
+    private static final String INACTIVE_GATES = "unit-active restarted applied-caught-up";
+    private static final ClusterId OTHER_CLUSTER = new ClusterId(0xbad);
 
     StartGatesTest() {
         super("unit-active restarted same-member local-linearizable-read applied-caught-up no-alarm settled");
     }
 
     /** m1 is back, and m2 leads. */
-    private static SampleCluster back() {
+    private static SampleCluster restarted() {
         return SampleCluster.led(3, 2);
     }
 
-    private static Optional<UnitState> unit(ActiveState state, String... run) {
-        return Optional.of(SampleCluster.unit(state, Stream.of(run).findFirst()));
+    private static Optional<UnitState> unit(ActiveState state, String... invocationId) {
+        return Optional.of(SampleCluster.unit(state, Stream.of(invocationId).findFirst()));
     }
 
-    static Stream<Case> missingFacts() {
+    static Stream<GateCase> missingEvidenceCases() {
         return Stream.of(
-                closed(back().unit(Optional.empty()), "the unit's state is missing", NOT_RUNNING),
-                closed(back().unit(unit(ActiveState.ACTIVE)), "the invocation is missing", "restarted"),
-                closed(back().noList(), "the member list is missing", SILENT),
-                closed(back().local(Optional.empty()), "the local member is unknown", "same-member"),
-                closed(back().notAsked(1), "the local member was not asked", SILENT),
-                closed(back().silent(1), "the local member gave no status", SILENT),
-                closed(back().readFails(1), "the local member gave no read", "local-linearizable-read"),
-                closed(back().namesLeader(2, MemberId.NONE), "no leader told its index", "applied-caught-up"),
-                closed(back().committed(0), "the leader's index is a zero", "applied-caught-up"),
-                closed(back().alarmsUnread(), "the alarms are missing", "no-alarm"));
+                failing(restarted().unit(Optional.empty()), "the unit's state is missing", INACTIVE_GATES),
+                failing(restarted().unit(unit(ActiveState.ACTIVE)), "the invocation is missing", "restarted"),
+                failing(restarted().noList(), "the member list is missing", UNREACHABLE_GATES),
+                failing(restarted().local(Optional.empty()), "the local member is unknown", "same-member"),
+                failing(restarted().notAsked(1), "the local member was not asked", UNREACHABLE_GATES),
+                failing(restarted().silent(1), "the local member gave no status", UNREACHABLE_GATES),
+                failing(restarted().readFails(1), "the local member gave no read", "local-linearizable-read"),
+                failing(restarted().namesLeader(2, MemberId.NONE), "no leader told its index", "applied-caught-up"),
+                failing(restarted().committed(0), "the leader's index is a zero", "applied-caught-up"),
+                failing(restarted().alarmsUnread(), "the alarms are missing", "no-alarm"));
     }
 
-    static Stream<Case> table() {
+    static Stream<GateCase> table() {
         return Stream.concat(
-                missingFacts(),
+                missingEvidenceCases(),
                 Stream.of(
-                        open(back(), "all is well"),
-                        open(back().silent(3), "another member is down"),
-                        closed(back().unit(unit(ActiveState.FAILED)), "the unit failed", NOT_RUNNING),
-                        closed(back().unit(unit(ActiveState.ACTIVE, "run-1")), "the same run as before", "restarted"),
-                        closed(back().local(Optional.of(id(9))), "another member came up", "same-member"),
-                        closed(back().answeredBy(1, id(3)), "another member answers at its endpoint", "same-member"),
-                        closed(back().inCluster(1, FOREIGN), "it came up in another cluster", "same-member"),
-                        closed(back().servedBy(id(9), FOREIGN), "a member of another cluster came up", SILENT),
-                        closed(back().learner(1), "it is listed as a learner", "local-linearizable-read"),
-                        closed(back().saysLearner(1), "it says it is a learner", "local-linearizable-read"),
-                        closed(back().unstarted(1, false), "it has not joined", SILENT),
-                        closed(back().applied(1, COMMITTED - 1), "one entry is missing", "applied-caught-up"),
-                        open(back().applied(1, COMMITTED + 1), "it is ahead of what the leader said"),
-                        closed(back().alarm(1, "CORRUPT"), "an alarm is raised", "no-alarm"),
-                        closed(back().alarm(1, "7"), "an alarm is raised that nobody knows", "no-alarm"),
-                        open(back().alarm(2, "NOSPACE"), "there is no space anywhere"),
-                        closed(
-                                back().alarm(2, "NOSPACE").alarm(1, "CORRUPT"),
+                        passing(restarted(), "all is well"),
+                        passing(restarted().silent(3), "another member is down"),
+                        failing(restarted().unit(unit(ActiveState.FAILED)), "the unit failed", INACTIVE_GATES),
+                        failing(
+                                restarted().unit(unit(ActiveState.ACTIVE, "run-1")),
+                                "the same run as before",
+                                "restarted"),
+                        failing(restarted().local(Optional.of(id(9))), "another member came up", "same-member"),
+                        failing(
+                                restarted().answeredBy(1, id(3)),
+                                "another member answers at its endpoint",
+                                "same-member"),
+                        failing(
+                                restarted().inCluster(1, OTHER_CLUSTER),
+                                "it came up in another cluster",
+                                "same-member"),
+                        failing(
+                                restarted().servedBy(id(9), OTHER_CLUSTER),
+                                "a member of another cluster came up",
+                                UNREACHABLE_GATES),
+                        failing(restarted().learner(1), "it is listed as a learner", "local-linearizable-read"),
+                        failing(restarted().saysLearner(1), "it says it is a learner", "local-linearizable-read"),
+                        failing(restarted().unstarted(1, false), "it has not joined", UNREACHABLE_GATES),
+                        failing(restarted().applied(1, COMMITTED - 1), "one entry is missing", "applied-caught-up"),
+                        passing(restarted().applied(1, COMMITTED + 1), "it is ahead of what the leader said"),
+                        failing(restarted().alarm(1, "CORRUPT"), "an alarm is raised", "no-alarm"),
+                        failing(restarted().alarm(1, "7"), "an alarm is raised that nobody knows", "no-alarm"),
+                        passing(restarted().alarm(2, "NOSPACE"), "there is no space anywhere"),
+                        failing(
+                                restarted().alarm(2, "NOSPACE").alarm(1, "CORRUPT"),
                                 "there is no space, and more",
                                 "no-alarm"),
-                        closed(back().settle(Duration.ofMillis(1)), "it has only just become well", "settled")));
+                        failing(restarted().settle(Duration.ofMillis(1)), "it has only just become well", "settled")));
     }
 
     private long nanos;
 
-    private StartGates.Expectation expectation = StartGates.Expectation.NEW_VOTER;
+    private StartGates.StartExpectation expectation = StartGates.StartExpectation.NEW_VOTER;
 
     private List<GateView> failed(SampleCluster cluster) {
-        return Gate.closedAmong(
+        return Gate.failed(
                 gates(Optional.empty(), Duration.ZERO, Set.of(GateId.SETTLED)).check(cluster.seen()));
     }
 
     private void assertMismatch(GateId gate, SampleCluster cluster) {
-        assertEquals(gate.wireName(), Gate.joinedNames(failed(cluster)));
+        assertEquals(gate.wireName(), Gate.joinNames(failed(cluster)));
         assertTrue(StartGates.isMismatch(failed(cluster)));
     }
 
     @Test
-    void theMembersMustBeThoseFromBeforeTheStop() {
-        expectation = new StartGates.Expectation(Set.of(id(1), id(2), id(3)), 0, true);
+    void sameMembers_membershipChanged_isMismatch() {
+        expectation = new StartGates.StartExpectation(Set.of(id(1), id(2), id(3)), 0, true);
 
         assertEquals(List.of(), failed(SampleCluster.of(3)));
         assertMismatch(GateId.SAME_MEMBERS, SampleCluster.of(1));
@@ -108,36 +120,36 @@ class StartGatesTest extends GateTable {
     }
 
     @Test
-    void aMemberThatLeadsWithOlderDataIsBehind() {
-        expectation = new StartGates.Expectation(Set.of(), SampleCluster.COMMITTED + 1, true);
+    void dataNotBehind_leaderWithOlderData_isMismatch() {
+        expectation = new StartGates.StartExpectation(Set.of(), SampleCluster.COMMITTED + 1, true);
 
         assertMismatch(GateId.DATA_NOT_BEHIND, SampleCluster.of(1));
         assertMismatch(GateId.DATA_NOT_BEHIND, SampleCluster.of(3));
     }
 
     @Test
-    void aRolledBackMemberIsBehindEvenOnceItHasCaughtUp() {
-        expectation = new StartGates.Expectation(Set.of(), SampleCluster.COMMITTED, true);
+    void dataNotBehind_rolledBackMember_isMismatch() {
+        expectation = new StartGates.StartExpectation(Set.of(), SampleCluster.COMMITTED, true);
 
         assertEquals(List.of(), failed(SampleCluster.of(3)));
         assertMismatch(GateId.DATA_NOT_BEHIND, SampleCluster.of(3).rolledBack(1));
     }
 
     @Test
-    void aRestartedLearnerIsJudgedByItsAppliedIndex() {
-        expectation = new StartGates.Expectation(Set.of(), 0, true);
+    void check_restartedLearner_usesAppliedIndex() {
+        expectation = new StartGates.StartExpectation(Set.of(), 0, true);
 
         assertEquals(List.of(), failed(SampleCluster.led(3, 2).saysLearner(1)));
         assertEquals(
                 "applied-caught-up",
-                Gate.joinedNames(failed(SampleCluster.led(3, 2).saysLearner(1).applied(1, 5))));
+                Gate.joinNames(failed(SampleCluster.led(3, 2).saysLearner(1).applied(1, 5))));
     }
 
-    private StartGates gates(Optional<String> stoppedRun, Duration settle, Set<GateId> overrides) {
+    private StartGates gates(Optional<String> stoppedInvocationId, Duration settle, Set<GateId> overrides) {
         return new StartGates(
                 SampleCluster.CLUSTER,
                 id(1),
-                stoppedRun,
+                stoppedInvocationId,
                 expectation,
                 settle,
                 overrides,
@@ -150,98 +162,103 @@ class StartGatesTest extends GateTable {
     }
 
     @Override
-    List<GateView> judge(SampleCluster cluster, Set<GateId> overrides) {
+    List<GateView> check(SampleCluster cluster, Set<GateId> overrides) {
         return gates(Optional.of("run-1"), cluster.settle(), overrides).check(cluster.seen());
     }
 
     @Override
-    Stream<Case> cases() {
+    Stream<GateCase> cases() {
         return table();
     }
 
     /** If etcd was only defragmented, the same run goes on, and everything else must hold as after a restart. */
     @ParameterizedTest
     @MethodSource("table")
-    void whereNothingWasStoppedAllButTheRestartIsAsked(Case given) {
+    void check_noStoppedInvocation_omitsRestartedGate(GateCase testCase) {
         assertEquals(
-                judge(given.cluster(), Set.of()).stream()
+                check(testCase.cluster(), Set.of()).stream()
                         .filter(result -> !result.is(GateId.RESTARTED))
                         .toList(),
-                gates(Optional.empty(), given.cluster().settle(), Set.of())
-                        .check(given.cluster().seen()));
+                gates(Optional.empty(), testCase.cluster().settle(), Set.of())
+                        .check(testCase.cluster().seen()));
     }
 
     @Test
-    void onlyTheseGatesMayBeOverridden() {
+    void check_allOverridden_onlySoftGatesPass() {
         Set<GateId> soft = Set.of(GateId.NO_ALARM, GateId.SETTLED);
-        SampleCluster everythingShut = SampleCluster.of(1)
+        SampleCluster allFailing = SampleCluster.of(1)
                 .unit(Optional.empty())
-                .servedBy(id(9), FOREIGN)
+                .servedBy(id(9), OTHER_CLUSTER)
                 .alarm(1, "CORRUPT")
                 .settle(Duration.ofSeconds(2));
         assertEquals(soft, StartGates.overridable());
-        assertOverridden(soft, everythingShut, Set.of());
+        assertOverridden(soft, allFailing, Set.of());
     }
 
     // ---- what is remembered between checks ----
 
     @Test
-    void allMustStayWellWithoutABreak() {
+    void settled_otherGateFails_restartsTimer() {
         StartGates gates = gates(Duration.ofSeconds(2));
-        assertEquals(List.of(GateId.SETTLED), closedAt(0, gates, back()));
-        assertEquals(List.of(GateId.SETTLED), closedAt(1999, gates, back()));
+        assertEquals(List.of(GateId.SETTLED), failedAt(0, gates, restarted()));
+        assertEquals(List.of(GateId.SETTLED), failedAt(1999, gates, restarted()));
         assertEquals(
-                List.of(GateId.LOCAL_LINEARIZABLE_READ, GateId.SETTLED), closedAt(2000, gates, back().readFails(1)));
-        assertEquals(List.of(GateId.SETTLED), closedAt(2100, gates, back()));
-        assertEquals(List.of(GateId.SETTLED), closedAt(4099, gates, back()));
-        assertEquals(List.of(), closedAt(4100, gates, back()));
+                List.of(GateId.LOCAL_LINEARIZABLE_READ, GateId.SETTLED),
+                failedAt(2000, gates, restarted().readFails(1)));
+        assertEquals(List.of(GateId.SETTLED), failedAt(2100, gates, restarted()));
+        assertEquals(List.of(GateId.SETTLED), failedAt(4099, gates, restarted()));
+        assertEquals(List.of(), failedAt(4100, gates, restarted()));
     }
 
     @Test
-    void anOverriddenAlarmIsNoBreak() {
+    void settled_overriddenAlarm_keepsTimer() {
         StartGates gates = gates(Duration.ofSeconds(2), GateId.NO_ALARM);
-        assertEquals(List.of(GateId.SETTLED), closedAt(0, gates, back()));
-        assertEquals(List.of(GateId.SETTLED), closedAt(1000, gates, back().alarm(1, "CORRUPT")));
-        assertEquals(List.of(), closedAt(2000, gates, back()));
+        assertEquals(List.of(GateId.SETTLED), failedAt(0, gates, restarted()));
+        assertEquals(List.of(GateId.SETTLED), failedAt(1000, gates, restarted().alarm(1, "CORRUPT")));
+        assertEquals(List.of(), failedAt(2000, gates, restarted()));
     }
 
     /** It catches up with later writes like every other member. Waiting for them would never end in a busy cluster. */
     @Test
-    void itMustReachWhatTheLeaderHadCommittedWhenItWasFirstAsked() {
+    void appliedCaughtUp_usesFirstCommitIndexAfterStart() {
         StartGates gates = gates(Duration.ZERO);
-        assertEquals(List.of(GateId.APPLIED_CAUGHT_UP), closedAt(0, gates, back().applied(1, COMMITTED - 1)));
+        assertEquals(
+                List.of(GateId.APPLIED_CAUGHT_UP),
+                failedAt(0, gates, restarted().applied(1, COMMITTED - 1)));
         assertEquals(
                 List.of(),
-                closedAt(100, gates, back().committed(COMMITTED + 500).applied(1, COMMITTED)));
+                failedAt(100, gates, restarted().committed(COMMITTED + 500).applied(1, COMMITTED)));
     }
 
     @Test
-    void whatTheLeaderHadCommittedBeforeTheStartDoesNotCount() {
+    void appliedCaughtUp_ignoresCommitIndexBeforeStart() {
         StartGates gates = gates(Duration.ZERO);
-        SampleCluster starting = back().committed(COMMITTED - 500).unit(unit(ActiveState.ACTIVATING, "run-2"));
-        assertEquals(List.of(GateId.UNIT_ACTIVE, GateId.APPLIED_CAUGHT_UP), closedAt(0, gates, starting));
-        assertEquals(List.of(GateId.APPLIED_CAUGHT_UP), closedAt(100, gates, back().applied(1, COMMITTED - 500)));
+        SampleCluster starting = restarted().committed(COMMITTED - 500).unit(unit(ActiveState.ACTIVATING, "run-2"));
+        assertEquals(List.of(GateId.UNIT_ACTIVE, GateId.APPLIED_CAUGHT_UP), failedAt(0, gates, starting));
+        assertEquals(
+                List.of(GateId.APPLIED_CAUGHT_UP),
+                failedAt(100, gates, restarted().applied(1, COMMITTED - 500)));
     }
 
-    private List<GateId> closedAt(long millis, StartGates gates, SampleCluster cluster) {
+    private List<GateId> failedAt(long millis, StartGates gates, SampleCluster cluster) {
         nanos = Duration.ofMillis(millis).toNanos();
-        return Gate.closedAmong(gates.check(cluster.seen())).stream()
-                .map(GateTable::gateId)
+        return Gate.failed(gates.check(cluster.seen())).stream()
+                .map(AbstractGatesTest::gateId)
                 .toList();
     }
 
     @Test
-    void operatorsReadTheUnitOfThisNode() {
-        SampleCluster cluster = back().unit(Optional.empty()).servedBy(id(9), FOREIGN);
-        assertSays(
+    void nextSteps_nameLocalUnit() {
+        SampleCluster cluster = restarted().unit(Optional.empty()).servedBy(id(9), OTHER_CLUSTER);
+        assertMessages(
                 cluster,
                 "unit-active",
                 "",
                 "See why: systemctl status etcd-main.service; journalctl -u etcd-main.service -n 50");
-        assertSays(cluster, "restarted", "", "See what the unit did: systemctl status etcd-main.service");
-        assertSays(cluster, "same-member", "", "systemctl cat etcd-main.service; etcdctl member list -w table");
+        assertMessages(cluster, "restarted", "", "See what the unit did: systemctl status etcd-main.service");
+        assertMessages(cluster, "same-member", "", "systemctl cat etcd-main.service; etcdctl member list -w table");
         for (String gate : List.of("local-linearizable-read", "applied-caught-up")) {
-            assertSays(cluster, gate, "", "See why: etcd-agentctl health; journalctl -u etcd-main.service -n 50");
+            assertMessages(cluster, gate, "", "See why: etcd-agentctl health; journalctl -u etcd-main.service -n 50");
         }
     }
 }

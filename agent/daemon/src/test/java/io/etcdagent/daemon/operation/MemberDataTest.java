@@ -41,8 +41,8 @@ class MemberDataTest {
 
         DataState.Movable movable = movable(local().state(DEAD, 400 * MIB));
 
-        assertEquals((400 + 100 + 256 + 400) * MIB, movable.needed());
-        assertEquals((400 + 16) * MIB, movable.snapshotNeeded());
+        assertEquals((400 + 100 + 256 + 400) * MIB, movable.required());
+        assertEquals((400 + 16) * MIB, movable.snapshotRequired());
         assertTrue(movable.free() > 0);
         assertTrue(movable.snapshotFree() > 0);
         // Other processes write there, too, so the free space changes all the time.
@@ -57,18 +57,18 @@ class MemberDataTest {
 
         DataState.Movable movable = movable(new MemberData(Optional.of(known()), memory, TIME).state(DEAD, 400 * MIB));
 
-        assertEquals((400 + 100 + 256) * MIB, movable.needed());
-        assertEquals((400 + 16) * MIB, movable.snapshotNeeded());
+        assertEquals((400 + 100 + 256) * MIB, movable.required());
+        assertEquals((400 + 16) * MIB, movable.snapshotRequired());
     }
 
     @Test
     void whereItWouldGoIsTold() throws IOException {
-        assertEquals("no data", movable(local().state(DEAD, 0)).words());
+        assertEquals("no data", movable(local().state(DEAD, 0)).description());
         member();
 
         assertEquals(
                 data().resolve("member") + " to " + data().resolve("member.removed-" + DEAD + "-20261127T030000Z"),
-                movable(local().state(DEAD, 0)).words());
+                movable(local().state(DEAD, 0)).description());
     }
 
     @Test
@@ -80,7 +80,7 @@ class MemberDataTest {
                 TIME);
 
         DataState.Immovable immovable = assertInstanceOf(DataState.Immovable.class, nested.state(DEAD, 0));
-        assertTrue(immovable.why().contains("is inside that of the WAL"), immovable.why());
+        assertTrue(immovable.reason().contains("is inside that of the WAL"), immovable.reason());
         assertTrue(immovable.remedy().contains("etcd-agentctl recover --dry-run"), immovable.remedy());
         IOException refused = assertThrows(IOException.class, () -> nested.moveAside(DEAD, AT));
         assertTrue(String.valueOf(refused.getMessage()).contains("is inside that of the WAL"), refused.toString());
@@ -90,7 +90,7 @@ class MemberDataTest {
     void whereRoomOrDirectoryAreNotKnownNothingIsDone() throws IOException {
         MemberData unread = new MemberData(Optional.of(known()), directory.resolve("none"), TIME);
         DataState.Immovable full = assertInstanceOf(DataState.Immovable.class, unread.state(DEAD, 0));
-        assertTrue(full.why().contains("could not be read"), full.why());
+        assertTrue(full.reason().contains("could not be read"), full.reason());
 
         MemberData unknown = new MemberData(Optional.empty(), directory, TIME);
         DataState.Immovable immovable = assertInstanceOf(DataState.Immovable.class, unknown.state(DEAD, 0));

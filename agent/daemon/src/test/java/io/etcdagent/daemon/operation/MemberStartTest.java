@@ -72,7 +72,7 @@ class MemberStartTest {
                 dependencies,
                 NODE,
                 Optional.empty(),
-                StartGates.Expectation.NEW_VOTER,
+                StartGates.StartExpectation.NEW_VOTER,
                 SETTLE,
                 Set.of(),
                 new RescueTimerRenewal(unit, time),
@@ -81,7 +81,7 @@ class MemberStartTest {
                         NODE.memberName(),
                         new Pulse(time::nanos),
                         time));
-        return Gate.joinedNames(member.awaitBack(time.after(MINUTE)));
+        return Gate.joinNames(member.awaitBack(time.after(MINUTE)));
     }
 
     private HealthObservation look() {

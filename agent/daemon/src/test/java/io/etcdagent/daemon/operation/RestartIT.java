@@ -185,7 +185,7 @@ final class RestartIT {
         OperationView ended = restart();
 
         assertEquals(OperationState.REFUSED, ended.state(), ended::toString);
-        assertEquals(GateId.NEXT_START.wireName(), Gate.joinedNames(ended.gates()));
+        assertEquals(GateId.NEXT_START.wireName(), Gate.joinNames(ended.gates()));
         assertFalse(steps.contains("stop"), steps.toString());
         assertEquals(Optional.empty(), recordLeft);
     }

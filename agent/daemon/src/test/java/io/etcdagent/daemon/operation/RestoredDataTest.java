@@ -175,7 +175,7 @@ class RestoredDataTest {
 
     @Test
     void whereThereIsNoDataThatIsSaid() {
-        String why = data().source(Optional.empty()).obstacle().orElseThrow();
+        String why = data().source(Optional.empty()).error().orElseThrow();
 
         assertTrue(why.contains(directory.resolve("data/member/snap/db") + " does not exist"), why);
     }
@@ -193,7 +193,7 @@ class RestoredDataTest {
     @Test
     void whereABackupMustNotBeIsSaid() {
         String why =
-                data().source(Optional.of("/tmp/no-such-backup.db")).obstacle().orElseThrow();
+                data().source(Optional.of("/tmp/no-such-backup.db")).error().orElseThrow();
 
         assertTrue(why.startsWith("There is no usable data: /tmp/no-such-backup.db does not exist."), why);
         assertTrue(why.contains("sees nothing of /tmp"), why);

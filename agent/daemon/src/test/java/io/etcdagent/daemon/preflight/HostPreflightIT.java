@@ -78,8 +78,8 @@ final class HostPreflightIT {
 
     private final Map<String, String> variables = new LinkedHashMap<>();
     private String command = ETCD;
-    private String moreProperties = "";
-    private String propertiesOfOtherUnits = "";
+    private String unitProperties = "";
+    private String otherUnitProperties = "";
     private List<Path> sandboxed = List.of();
     private Optional<HostPreflight> preflight = Optional.empty();
 
@@ -88,7 +88,7 @@ final class HostPreflightIT {
         cluster = LocalCluster.plain(1);
         member = cluster.member(0);
         try (TestConnections connections = TestConnections.plain()) {
-            view = viewOf(
+            view = clusterView(
                     connections.to(member.clientUrl()).members(Duration.ofSeconds(30)), new MemberId(member.id()));
         }
         EtcdSettings settings =
@@ -101,7 +101,7 @@ final class HostPreflightIT {
                         .isPresent());
     }
 
-    private static ClusterView viewOf(MemberList members, MemberId local) {
+    private static ClusterView clusterView(MemberList members, MemberId local) {
         return new ClusterView(
                 Optional.of(members), Duration.ZERO, Optional.of(local), List.of(), List.of(), Optional.empty(), 0);
     }
@@ -112,7 +112,7 @@ final class HostPreflightIT {
     }
 
     @BeforeEach
-    void useTheSettingsOfTheMember() {
+    void useMemberSettings() {
         variables.put("ETCD_NAME", member.name());
         variables.put("ETCD_DATA_DIR", member.dataDirectory().toString());
         variables.put("ETCD_LISTEN_CLIENT_URLS", member.clientUrl().toString());
@@ -131,8 +131,8 @@ final class HostPreflightIT {
         EnvironmentFiles=%s (ignore_errors=no)
         WorkingDirectory=%s
         %s
-        """.formatted(command, environment, directory, moreProperties));
-        Files.writeString(directory.resolve("show-other"), "LoadState=loaded\n" + propertiesOfOtherUnits);
+        """.formatted(command, environment, directory, unitProperties));
+        Files.writeString(directory.resolve("show-other"), "LoadState=loaded\n" + otherUnitProperties);
         if (preflight.isEmpty()) {
             Path systemctl = Commands.writeScript(
                     directory.resolve("systemctl"),
@@ -140,7 +140,7 @@ final class HostPreflightIT {
             EtcdDiscovery discovery =
                     new EtcdDiscovery(new Systemctl(systemctl.toString(), Duration.ofSeconds(30)), Path.of("/proc"));
             preflight = Optional.of(new HostPreflight(
-                    () -> discovery.nextStartOfUnit(new UnitName("etcd.service")),
+                    () -> discovery.readNextStart(new UnitName("etcd.service")),
                     directory.resolve("join.env"),
                     directory,
                     Optional.empty(),
@@ -168,7 +168,7 @@ final class HostPreflightIT {
     }
 
     /** Moves all settings into a config file, followed by more lines. */
-    private void useConfigFile(String more) throws IOException {
+    private void useConfigFile(String extraLines) throws IOException {
         String settings = variables.entrySet().stream()
                 .map(entry ->
                         entry.getKey().substring(5).toLowerCase(Locale.ROOT).replace('_', '-') + ": " + entry.getValue()
@@ -176,7 +176,7 @@ final class HostPreflightIT {
                 .collect(Collectors.joining());
         variables.clear();
         command = ETCD + " --config-file "
-                + Files.writeString(directory.resolve("etcd.yml"), settings + more.replace("\\n", "\n") + "\n");
+                + Files.writeString(directory.resolve("etcd.yml"), settings + extraLines.replace("\\n", "\n") + "\n");
     }
 
     // --- Settings ---
@@ -189,7 +189,7 @@ final class HostPreflightIT {
                 "/bin/bash -c GOMAXPROCS=$(nproc) %s --max-wals=\"3\"",
                 "/usr/bin/nice -n -5 /usr/bin/ionice -c2 -n0 %s"
             })
-    void validSettingsPass(String execStart) throws IOException {
+    void check_validSettings_passes(String execStart) throws IOException {
         command = execStart.formatted(ETCD);
         assertFinds();
 
@@ -207,7 +207,7 @@ final class HostPreflightIT {
         "ETCD_LISTEN_CLIENT_URLS, https://127.0.0.1:2379, TLS",
         "ETCD_LISTEN_CLIENT_URLS, http://127.0.0.1, host:port"
     })
-    void rejectedSettingsAreReportedInEtcdsWords(String variable, String value, String quoted) throws IOException {
+    void check_invalidVariable_quotesEtcdError(String variable, String value, String quoted) throws IOException {
         variables.put(variable, value);
 
         assertFinds(SETTINGS_REJECTED);
@@ -221,7 +221,7 @@ final class HostPreflightIT {
         "--listen-peer-urls=http://127.0.0.1:1, ETCD_LISTEN_PEER_URLS",
         "--pre-vote true, not a valid flag"
     })
-    void rejectedFlagsAreReportedInEtcdsWords(String flags, String quoted) throws IOException {
+    void check_invalidFlag_quotesEtcdError(String flags, String quoted) throws IOException {
         command = ETCD + " " + flags;
 
         assertFinds(SETTINGS_REJECTED);
@@ -229,7 +229,7 @@ final class HostPreflightIT {
     }
 
     @Test
-    void validationTouchesNeitherDataNorLogNorSocket() throws IOException {
+    void check_doesNotTouchDataLogOrSocket() throws IOException {
         Path socket = Files.createFile(directory.resolve("localhost:2379"));
         variables.remove("ETCD_DATA_DIR");
         variables.put("ETCD_LISTEN_CLIENT_URLS", member.clientUrl() + ",unix://localhost:2379");
@@ -247,7 +247,7 @@ final class HostPreflightIT {
     }
 
     @Test
-    void settingsThatOnlyAFirstStartReadsAreNoProblem() throws IOException {
+    void check_invalidBootstrapSettings_passes() throws IOException {
         variables.put("ETCD_INITIAL_CLUSTER", "other=not-a-url");
 
         assertFinds();
@@ -269,7 +269,7 @@ final class HostPreflightIT {
                 "cert-file: /a.pem | IGNORED",
                 "peer-transport-security:\\n  peer-cert-file: /a.pem | IGNORED"
             })
-    void aConfigFileIsValidatedOnACopy(String lines, @Nullable String expected) throws IOException {
+    void check_configFile_validatesCopy(String lines, @Nullable String expected) throws IOException {
         useConfigFile(lines);
 
         assertFinds(
@@ -280,7 +280,7 @@ final class HostPreflightIT {
     }
 
     @Test
-    void flagsAndVariablesBesideAConfigFileAreIgnoredEvenIfHarmful() throws IOException {
+    void check_configFile_reportsIgnoredFlagsAndVariables() throws IOException {
         useConfigFile("");
         command += " --quota-backend-bytes=6442450944";
         variables.put("ETCD_FORCE_NEW_CLUSTER", "true");
@@ -291,7 +291,7 @@ final class HostPreflightIT {
     }
 
     @Test
-    void anUnknownVariableIsReportedUnlessTheCommandLineUsesIt() throws IOException {
+    void check_unknownVariable_isReportedUnlessExpanded() throws IOException {
         variables.put("ETCD_OPTS", "--max-wals 3");
         command = ETCD + " $ETCD_OPTS";
         assertFinds();
@@ -301,22 +301,22 @@ final class HostPreflightIT {
     }
 
     @Test
-    void aUnitThatSystemdCannotStartAsItIsFails() throws IOException {
-        moreProperties = "NeedDaemonReload=yes";
+    void check_unstartableUnit_fails() throws IOException {
+        unitProperties = "NeedDaemonReload=yes";
         assertFinds(RELOAD_NEEDED);
-        propertiesOfOtherUnits = moreProperties;
+        otherUnitProperties = unitProperties;
         assertFinds();
-        moreProperties = "EnvironmentFiles=/no/such/file (ignore_errors=no)";
+        unitProperties = "EnvironmentFiles=/no/such/file (ignore_errors=no)";
         assertFinds(SETTINGS_REJECTED);
-        moreProperties = "LoadState=masked";
+        unitProperties = "LoadState=masked";
         assertFinds(CHECK_FAILED);
-        moreProperties = "";
+        unitProperties = "";
         command = "/no/such/etcd";
         assertFinds(SETTINGS_REJECTED);
     }
 
     @Test
-    void theLogFormatDoesNotMatter() throws IOException {
+    void check_consoleLogFormat_passes() throws IOException {
         useConfigFile("log-format: console");
 
         assertEquals(List.of(), check(view).restartBlockers());
@@ -331,14 +331,14 @@ final class HostPreflightIT {
                 "%s -force-new-cluster=T --max-wals 3",
                 "/bin/sh -c exec %s --force-new-cluster=true"
             })
-    void theFlagForceNewClusterIsHarmful(String execStart) throws IOException {
+    void check_forceNewClusterFlag_isHarmful(String execStart) throws IOException {
         command = execStart.formatted(ETCD);
 
         assertFinds(FORCE_NEW_CLUSTER);
     }
 
     @Test
-    void forceNewClusterIsHarmfulAsAVariableAndInAConfigFile() throws IOException {
+    void check_forceNewClusterVariableOrKey_isHarmful() throws IOException {
         variables.put("ETCD_FORCE_NEW_CLUSTER", "false");
         assertFinds();
         variables.put("ETCD_FORCE_NEW_CLUSTER", "1");
@@ -349,11 +349,11 @@ final class HostPreflightIT {
     }
 
     @Test
-    void aWrapperIsNeverRunAndPassesUnlessItForcesANewCluster() throws IOException {
-        Path ran = directory.resolve("ran");
+    void check_wrapper_isScannedButNeverRun() throws IOException {
+        Path marker = directory.resolve("ran");
         command = Commands.writeScript(
                         directory.resolve("etcd"),
-                        "touch " + ran + "\n# --force-new-cluster\nexec real --force-new-cluster=false")
+                        "touch " + marker + "\n# --force-new-cluster\nexec real --force-new-cluster=false")
                 .toString();
         assertFinds(NOT_CHECKED);
 
@@ -362,7 +362,7 @@ final class HostPreflightIT {
 
         command = "/usr/bin/podman run etcd --force-new-cluster";
         assertFinds(NOT_CHECKED, FORCE_NEW_CLUSTER);
-        assertFalse(Files.exists(ran));
+        assertFalse(Files.exists(marker));
     }
 
     // --- Version ---
@@ -375,7 +375,7 @@ final class HostPreflightIT {
         "3.4.45, 3.5.0, false",
         "4.5.0, 3.5.0, false"
     })
-    void theProgramMayBeOneMinorVersionAhead(String program, String current, boolean allowed) {
+    void checkVersion_allowsOneMinorVersionAhead(String program, String current, boolean allowed) {
         assertEquals(
                 allowed,
                 HostPreflight.checkVersion(
@@ -386,7 +386,7 @@ final class HostPreflightIT {
     }
 
     @Test
-    void withoutAStoredVersionTheOldestRunningMemberCounts() throws IOException {
+    void check_noStoredVersion_usesOldestRunningMember() throws IOException {
         variables.put("ETCD_DATA_DIR", directory.toString());
         variables.remove("ETCD_INITIAL_ADVERTISE_PEER_URLS");
 
@@ -396,7 +396,7 @@ final class HostPreflightIT {
     // --- Data ---
 
     @Test
-    void aMemberWithoutDataMayOnlyStartToJoin() throws IOException {
+    void check_noData_passesOnlyWhenJoining() throws IOException {
         variables.put("ETCD_DATA_DIR", directory.resolve("data").toString());
         assertFinds(NO_DATA);
         Files.createDirectories(directory.resolve("data/member/wal"));
@@ -406,7 +406,7 @@ final class HostPreflightIT {
         assertFinds(NO_DATA);
 
         Member added = new Member(new MemberId(7), "", List.of(member.peerUrl()), List.of(), true);
-        assertFinds(viewOf(
+        assertFinds(clusterView(
                 new MemberList(view.members().orElseThrow().clusterId(), List.of(added)), new MemberId(member.id())));
 
         Files.writeString(directory.resolve("join.env"), "ETCD_INITIAL_CLUSTER_STATE=existing\n");
@@ -414,7 +414,7 @@ final class HostPreflightIT {
     }
 
     @Test
-    void eitherHalfOfTheDataMayBeMissing() throws IOException {
+    void check_missingWalOrDatabase_reportsNoData() throws IOException {
         variables.put("ETCD_WAL_DIR", directory.resolve("wal").toString());
         assertFinds(NO_DATA);
 
@@ -425,8 +425,8 @@ final class HostPreflightIT {
     }
 
     @Test
-    void anotherDirectoryThanThatOfTheRunningMemberIsWrongEvenWithACopy() throws IOException {
-        moreProperties = "MainPID=" + member.pid();
+    void check_copyOfRunningDataDirectory_isWrongData() throws IOException {
+        unitProperties = "MainPID=" + member.pid();
         variables.put(
                 "ETCD_DATA_DIR",
                 Files.createSymbolicLink(directory.resolve("link"), member.dataDirectory())
@@ -441,15 +441,17 @@ final class HostPreflightIT {
     }
 
     @Test
-    void dataOfAnotherClusterOrMemberIsWrong() throws IOException {
+    void check_dataOfOtherClusterOrMember_isWrongData() throws IOException {
         MemberList members = view.members().orElseThrow();
-        assertFinds(viewOf(new MemberList(new ClusterId(1), members.members()), new MemberId(member.id())), WRONG_DATA);
+        assertFinds(
+                clusterView(new MemberList(new ClusterId(1), members.members()), new MemberId(member.id())),
+                WRONG_DATA);
 
         Member local =
                 new Member(new MemberId(7), "other", List.of(URI.create("http://127.0.0.1:7")), List.of(), false);
         variables.put("ETCD_INITIAL_ADVERTISE_PEER_URLS", "http://127.0.0.1:7");
         assertFinds(
-                viewOf(
+                clusterView(
                         new MemberList(
                                 members.clusterId(), List.of(members.members().get(0), local)),
                         local.id()),
@@ -457,7 +459,7 @@ final class HostPreflightIT {
     }
 
     @Test
-    void behindAWrapperTheDataMustBeWhereItWasFoundLast() throws IOException {
+    void check_wrapper_requiresDataAtLastKnownLocation() throws IOException {
         Path link = directory.resolve("data");
         command = "/usr/bin/docker run etcd";
         variables.put("ETCD_DATA_DIR", link.toString());
@@ -472,7 +474,7 @@ final class HostPreflightIT {
     }
 
     @Test
-    void whatTheSandboxHidesIsNotMissing() throws IOException {
+    void check_pathHiddenBySandbox_isNotReportedMissing() throws IOException {
         sandboxed = List.of(Path.of("/hidden"), directory);
         variables.put("ETCD_DATA_DIR", "/hidden/etcd");
         variables.put("ETCD_PEER_CERT_FILE", "/hidden/peer.pem");
@@ -487,17 +489,17 @@ final class HostPreflightIT {
     }
 
     @Test
-    void dataThatCannotBeReadPreventsARestartButNotARecovery() throws IOException {
+    void check_unreadableData_blocksRestartButNotRecovery() throws IOException {
         Path loop = directory.resolve("loop");
         variables.put("ETCD_DATA_DIR", Files.createSymbolicLink(loop, loop).toString());
 
-        assertFalse(NextStartGate.beforeRestart(check(view)).passed());
-        assertTrue(NextStartGate.beforeReplacement(check(view), OperationKind.RECOVER)
+        assertFalse(NextStartGate.checkRestart(check(view)).passed());
+        assertTrue(NextStartGate.checkReplacement(check(view), OperationKind.RECOVER)
                 .passed());
     }
 
     @Test
-    void aMemberOfAClusterThatWasRebuiltMustNotStart() throws IOException {
+    void check_clusterWasRebuilt_isWrongData() throws IOException {
         MemberList rebuilt =
                 new MemberList(new ClusterId(1), view.members().orElseThrow().members());
 
@@ -508,18 +510,18 @@ final class HostPreflightIT {
     }
 
     @Test
-    void aRecoveryDoesNotLeaveForceNewClusterBehind() throws IOException {
+    void check_forceNewCluster_blocksRecovery() throws IOException {
         variables.put("ETCD_FORCE_NEW_CLUSTER", "true");
 
-        assertFalse(NextStartGate.beforeReplacement(check(view), OperationKind.RECOVER)
+        assertFalse(NextStartGate.checkReplacement(check(view), OperationKind.RECOVER)
                 .passed());
     }
 
     // --- Peer URL and certificates ---
 
     @Test
-    void thePeerUrlMustBeThatOnTheMemberList() throws IOException {
-        moreProperties = "MainPID=" + member.pid();
+    void check_changedPeerUrl_isMismatch() throws IOException {
+        unitProperties = "MainPID=" + member.pid();
         variables.put(
                 "ETCD_LISTEN_PEER_URLS", "http://0.0.0.0:" + member.peerUrl().getPort());
         assertFinds();
@@ -527,16 +529,16 @@ final class HostPreflightIT {
         variables.put("ETCD_LISTEN_PEER_URLS", "http://0.0.0.0:7");
         assertFinds(PEER_URL_MISMATCH);
 
-        moreProperties = "";
+        unitProperties = "";
         variables.put("ETCD_INITIAL_ADVERTISE_PEER_URLS", "http://127.0.0.1:7");
         assertFinds(PEER_URL_MISMATCH);
     }
 
     @Test
-    void thePeerCertificateMustLetTheMemberBackIn() throws IOException {
+    void check_invalidPeerCertificate_isReported() throws IOException {
         TestCertificates authority = TestCertificates.create(directory.resolve("ca"));
         IssuedCertificate valid = authority.issue("valid", LOOPBACK);
-        IssuedCertificate foreign =
+        IssuedCertificate untrusted =
                 TestCertificates.create(directory.resolve("other")).issue("foreign", LOOPBACK);
         variables.put("ETCD_LISTEN_PEER_URLS", "https://127.0.0.1:2380");
         variables.put("ETCD_INITIAL_ADVERTISE_PEER_URLS", "https://127.0.0.1:2380");
@@ -550,18 +552,18 @@ final class HostPreflightIT {
                 authority.issueNotYetValid("early", LOOPBACK),
                 authority.issue("elsewhere", List.of("IP:127.0.0.2")),
                 authority.issueForServers("server", LOOPBACK),
-                foreign)) {
+                untrusted)) {
             install(valid);
             assertFinds(unknown);
             install(invalid);
             assertFinds(unknown, INVALID_CERTIFICATE);
         }
-        install(new IssuedCertificate(valid.certificate(), foreign.key()));
+        install(new IssuedCertificate(valid.certificate(), untrusted.key()));
         assertTrue(check(unknown).findings().stream().anyMatch(finding -> finding.kind() == INVALID_CERTIFICATE));
     }
 
     @Test
-    void theClientCertificateMustBeValidToo() throws IOException {
+    void check_expiredClientCertificate_isReported() throws IOException {
         TestCertificates authority = TestCertificates.create(directory.resolve("ca"));
         variables.put("ETCD_LISTEN_CLIENT_URLS", "https://127.0.0.1:2379");
         variables.put("ETCD_CERT_FILE", "peer.pem");

@@ -17,14 +17,13 @@ final class PreflightMonitorTest {
         "SETTINGS_REJECTED, true, WARNING",
         "NOT_CHECKED, true, OK"
     })
-    void onlyAMemberThatServesWithoutItsDataIsCritical(
-            PreflightFinding.Kind kind, boolean serves, CheckState expected) {
+    void toView_isCriticalOnlyWhenServingWithoutData(PreflightFinding.Kind kind, boolean serving, CheckState expected) {
         SampleCluster cluster =
-                serves ? SampleCluster.of(3) : SampleCluster.of(3).silent(1);
+                serving ? SampleCluster.of(3) : SampleCluster.of(3).silent(1);
 
         assertEquals(
                 expected,
-                PreflightMonitor.view(PreflightReport.of(new PreflightFinding(kind, "", "")), cluster.cluster())
+                PreflightMonitor.toView(PreflightReport.of(new PreflightFinding(kind, "", "")), cluster.cluster())
                         .state());
     }
 }

@@ -155,7 +155,7 @@ class SafetyRulesTest {
                     Simulation.HARMFUL_START,
                     new Change(
                             "operation/GateCheck",
-                            "gates.add(NextStartGate.beforeRestart(deps.preflight().get()));",
+                            "gates.add(NextStartGate.checkRestart(deps.preflight().get()));",
                             "")),
             new Rule(
                     "a harmful start is not made",
@@ -181,7 +181,7 @@ class SafetyRulesTest {
                     new Change("coordination/DisruptionRecord", ".ifAbsent(keys.disruption());", ";"),
                     new Change(
                             "operation/GateCheck",
-                            "new RecordState.Other(standing.get().describe())",
+                            "new RecordState.OwnedByOther(standing.get().describe())",
                             "new RecordState.None()")),
             new Rule(
                     "only one's own record is removed",

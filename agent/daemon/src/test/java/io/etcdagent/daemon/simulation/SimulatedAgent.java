@@ -169,7 +169,7 @@ final class SimulatedAgent {
                                 Optional::empty,
                                 disk::lastOperation,
                                 new DiskReader(LockTable.ofKernel(), time::nanos),
-                                Map::of)::of,
+                                Map::of)::diagnose,
                         () -> LocalNode.of(configured(), cluster(), host),
                         new MemberData(Optional.empty(), NO_DIRECTORY, time),
                         new RestoredData(Optional.empty(), NO_DIRECTORY, List.of()),

@@ -377,12 +377,12 @@ public final class SampleCluster {
         return new HealthObservation(cluster(), unit, unitFailure, Instant.EPOCH);
     }
 
-    public StopGates.Situation stop() {
-        return new StopGates.Situation(seen(), lock, record, configured, expected, allowOutage, BY_HAND);
+    public StopGates.StopContext stop() {
+        return new StopGates.StopContext(seen(), lock, record, configured, expected, allowOutage, BY_HAND);
     }
 
-    public RecoverGates.Situation recover() {
-        return new RecoverGates.Situation(seen(), lock, record, configured, joinObstacle, data, cause, BY_HAND);
+    public RecoverGates.RecoverContext recover() {
+        return new RecoverGates.RecoverContext(seen(), lock, record, configured, joinObstacle, data, cause, BY_HAND);
     }
 
     public ClusterView cluster() {

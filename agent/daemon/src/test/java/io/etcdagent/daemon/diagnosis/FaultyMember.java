@@ -30,35 +30,35 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * A member of a test cluster that can be broken. It is run in the way in which an agent without systemd runs its etcd.
- * While it is down, the test may change its settings, flags, rights and data. {@link #heal} undoes all of that.
+ * While it is down, the test may change its settings, flags, rights and data. {@link #reset} undoes all of that.
  */
-final class BrokenMember implements AutoCloseable {
+final class FaultyMember implements AutoCloseable {
 
-    private static final Duration SOON = Duration.ofSeconds(30);
+    private static final Duration TIMEOUT = Duration.ofSeconds(30);
 
     /** Without these capabilities, root may read no more than other users. */
-    private static final String RIGHT_TO_READ_ALL = "-dac_override,-dac_read_search";
+    private static final String DROPPED_CAPABILITIES = "-dac_override,-dac_read_search";
 
     private final EtcdProcess member;
     private final Path directory;
-    private final Map<String, String> usual;
+    private final Map<String, String> defaultSettings;
     private final Map<String, String> settings = new TreeMap<>();
     private final List<String> flags = new ArrayList<>();
-    private final List<AutoCloseable> inTheWay = new ArrayList<>();
+    private final List<AutoCloseable> cleanups = new ArrayList<>();
     private final ExecutorService launcher;
-    private boolean refusable;
-    private long begin;
+    private boolean dropCapabilities;
+    private long logOffset;
     private @Nullable ChildProcessUnit unit;
 
     /**
      * @param member a member of a test cluster, which is stopped there
      * @param directory for the files that an agent would have; created here
      */
-    BrokenMember(EtcdProcess member, Path directory) {
+    FaultyMember(EtcdProcess member, Path directory) {
         this.member = member;
         this.directory = directory;
-        this.usual = variables(member.command());
-        this.settings.putAll(usual);
+        this.defaultSettings = variables(member.command());
+        this.settings.putAll(defaultSettings);
         // The kernel kills etcd when the thread that started it ends.
         this.launcher = Executors.newSingleThreadExecutor(task -> {
             Thread thread = new Thread(task, "broken-member-launcher");
@@ -66,7 +66,7 @@ final class BrokenMember implements AutoCloseable {
             return thread;
         });
         try {
-            Files.createDirectories(state());
+            Files.createDirectories(stateDirectory());
         } catch (IOException e) {
             throw new UncheckedIOException(e);
         }
@@ -110,16 +110,16 @@ final class BrokenMember implements AutoCloseable {
     }
 
     /** From the next start on, etcd may read only what the owner of its process may read, even if that is root. */
-    void takeRightToReadAll() {
-        refusable = true;
+    void enforceFilePermissions() {
+        dropCapabilities = true;
     }
 
     /** Adds an obstacle for etcd that lasts until the member is healed. */
-    void putInTheWay(AutoCloseable obstacle) {
-        inTheWay.add(obstacle);
+    void closeOnReset(AutoCloseable cleanup) {
+        cleanups.add(cleanup);
     }
 
-    Path state() {
+    Path stateDirectory() {
         return directory.resolve("state");
     }
 
@@ -127,25 +127,25 @@ final class BrokenMember implements AutoCloseable {
         return directory.resolve("etcd");
     }
 
-    Path environment() {
+    Path environmentFile() {
         return directory.resolve("etcd.env");
     }
 
-    private Path log() {
+    private Path logFile() {
         return directory.resolve("etcd.log");
     }
 
-    Path data() {
+    Path dataDirectory() {
         return member.dataDirectory();
     }
 
-    Path backend() {
-        return data().resolve("member/snap/db");
+    Path databaseFile() {
+        return dataDirectory().resolve("member/snap/db");
     }
 
     /** The segments of the write-ahead log, the oldest first. */
     List<Path> segments() {
-        try (Stream<Path> files = Files.list(data().resolve("member/wal"))) {
+        try (Stream<Path> files = Files.list(dataDirectory().resolve("member/wal"))) {
             return files.filter(file -> file.toString().endsWith(".wal"))
                     .sorted()
                     .toList();
@@ -158,21 +158,21 @@ final class BrokenMember implements AutoCloseable {
     void start() {
         try {
             Files.write(
-                    environment(),
+                    environmentFile(),
                     settings.entrySet().stream()
                             .map(entry -> entry.getKey() + "=\"" + entry.getValue() + '"')
                             .toList(),
                     StandardCharsets.UTF_8);
             Files.writeString(program(), script(), StandardCharsets.UTF_8);
             Files.setPosixFilePermissions(program(), PosixFilePermissions.fromString("rwxr-xr-x"));
-            begin = Files.exists(log()) ? Files.size(log()) : 0;
-            ChildProcessUnit started = new ChildProcessUnit(program(), settings, state(), log());
+            logOffset = Files.exists(logFile()) ? Files.size(logFile()) : 0;
+            ChildProcessUnit started = new ChildProcessUnit(program(), settings, stateDirectory(), logFile());
             unit = started;
             launcher.submit(() -> {
                         started.start();
                         return started;
                     })
-                    .get(SOON.toSeconds(), TimeUnit.SECONDS);
+                    .get(TIMEOUT.toSeconds(), TimeUnit.SECONDS);
         } catch (IOException e) {
             throw new UncheckedIOException(e);
         } catch (InterruptedException e) {
@@ -185,8 +185,8 @@ final class BrokenMember implements AutoCloseable {
 
     private String script() {
         List<String> command = new ArrayList<>(List.of("exec", "setpriv", "--pdeathsig", "KILL"));
-        if (refusable && "root".equals(System.getProperty("user.name"))) {
-            command.addAll(List.of("--bounding-set=" + RIGHT_TO_READ_ALL, "--inh-caps=" + RIGHT_TO_READ_ALL));
+        if (dropCapabilities && "root".equals(System.getProperty("user.name"))) {
+            command.addAll(List.of("--bounding-set=" + DROPPED_CAPABILITIES, "--inh-caps=" + DROPPED_CAPABILITIES));
         }
         command.add(EtcdBinaries.etcd().toString());
         command.addAll(flags);
@@ -211,89 +211,90 @@ final class BrokenMember implements AutoCloseable {
     }
 
     /** What etcd has printed since its last start. */
-    String printed() {
+    String output() {
         try {
-            byte[] all = Files.readAllBytes(log());
-            return new String(all, (int) begin, all.length - (int) begin, StandardCharsets.UTF_8);
+            byte[] bytes = Files.readAllBytes(logFile());
+            return new String(bytes, (int) logOffset, bytes.length - (int) logOffset, StandardCharsets.UTF_8);
         } catch (IOException e) {
             throw new UncheckedIOException(e);
         }
     }
 
     void awaitHealthy() {
-        Await.until(member + " is healthy", SOON, member::isHealthy);
+        Await.until(member + " is healthy", TIMEOUT, member::isHealthy);
     }
 
     /** Stops the member as its supervisor does. */
     void stop() {
         try {
-            unit().stop(SOON);
+            unit().stop(TIMEOUT);
         } catch (UnitException e) {
             throw new AssertionError(e);
         }
     }
 
     /** Copies the data as it is now. */
-    Path copyOfData() {
-        DataDirectorySnapshot copy = new DataDirectorySnapshot(data(), data().resolveSibling("data.copied"));
+    Path copyData() {
+        DataDirectorySnapshot copy =
+                new DataDirectorySnapshot(dataDirectory(), dataDirectory().resolveSibling("data.copied"));
         copy.save();
         return copy.copyDirectory();
     }
 
-    /** Keeps the present data for {@link #heal}. The test may then damage the data in its place. */
-    void keepData() {
-        if (Files.exists(kept())) {
+    /** Keeps the present data for {@link #reset}. The test may then damage the data in its place. */
+    void backUpData() {
+        if (Files.exists(backupDirectory())) {
             throw new IllegalStateException("data is kept already");
         }
-        new DataDirectorySnapshot(data(), kept()).save();
+        new DataDirectorySnapshot(dataDirectory(), backupDirectory()).save();
     }
 
     /** Replaces the data. */
-    void replaceData(Path other) {
+    void replaceData(Path source) {
         deleteData();
         try {
-            Files.move(other, data());
+            Files.move(source, dataDirectory());
         } catch (IOException e) {
             throw new UncheckedIOException(e);
         }
     }
 
     void deleteData() {
-        if (Files.exists(data())) {
-            FileTree.delete(data());
+        if (Files.exists(dataDirectory())) {
+            FileTree.delete(dataDirectory());
         }
     }
 
     /** Ends the member, and restores its data, rights and settings. It stays down. */
-    void heal() {
+    void reset() {
         if (unit != null && unitState().mainPid() != 0) {
             ProcessHandle.of(unitState().mainPid()).ifPresent(ProcessHandle::destroyForcibly);
-            Await.until(member.name() + " has ended", SOON, () -> unitState().mainPid() == 0);
+            Await.until(member.name() + " has ended", TIMEOUT, () -> unitState().mainPid() == 0);
         }
-        for (AutoCloseable obstacle : inTheWay) {
+        for (AutoCloseable cleanup : cleanups) {
             try {
-                obstacle.close();
+                cleanup.close();
             } catch (Exception e) {
                 throw new AssertionError("an obstacle cannot be taken away", e);
             }
         }
-        inTheWay.clear();
+        cleanups.clear();
         settings.clear();
-        settings.putAll(usual);
+        settings.putAll(defaultSettings);
         flags.clear();
-        refusable = false;
-        if (Files.exists(kept())) {
-            replaceData(kept());
+        dropCapabilities = false;
+        if (Files.exists(backupDirectory())) {
+            replaceData(backupDirectory());
         }
     }
 
-    private Path kept() {
-        return data().resolveSibling("data.kept");
+    private Path backupDirectory() {
+        return dataDirectory().resolveSibling("data.kept");
     }
 
     @Override
     public void close() {
-        heal();
+        reset();
         launcher.shutdownNow();
     }
 }

@@ -16,7 +16,7 @@ import java.util.stream.IntStream;
  * (etcdmain/etcd.go, embed/etcd.go), not on what went wrong. Under systemd, capnslog, the default logger of
  * 3.4, writes bare messages without time, level or package.
  */
-record EtcdRun(List<String> lines) {
+record InvocationLog(List<String> lines) {
 
     /** How far etcd got, in the order of its start. */
     enum Stage {
@@ -29,27 +29,27 @@ record EtcdRun(List<String> lines) {
     }
 
     /** etcd prints these before it has set up its logger, so at any log level. */
-    private static final String PARSE_ERROR =
+    private static final String PARSE_ERROR_REGEX =
             "failed to verify flags|error verifying flags|conflicting environment variable"
                     + "|\"level\":\"fatal\".*\"caller\":\"flags/|^flag provided but not defined|^flag needs an argument"
                     + "|^bad flag syntax|^invalid (?:boolean )?value ";
 
-    private static final Pattern BEGINS =
-            Pattern.compile(PARSE_ERROR + "|\"Running: \"|(?:^|etcdmain: )etcd Version: |configuring peer listeners");
-    private static final Pattern OPENS_DATA = Pattern.compile("starting an etcd server|(?:^|embed: )name = ");
-    private static final Pattern RUNS =
+    private static final Pattern INVOCATION_START = Pattern.compile(
+            PARSE_ERROR_REGEX + "|\"Running: \"|(?:^|etcdmain: )etcd Version: |configuring peer listeners");
+    private static final Pattern DATA_LOADING = Pattern.compile("starting an etcd server|(?:^|embed: )name = ");
+    private static final Pattern SERVER_START =
             Pattern.compile("starting etcd server|(?:^|etcdserver: )starting server\\.\\.\\.");
 
-    private static final String CRASH = "^panic: |^fatal error: |^\\{\"level\":\"panic\"";
-    private static final Pattern CRASHES = Pattern.compile(CRASH);
-    private static final Pattern EXITS = Pattern.compile(
-            PARSE_ERROR + "|" + CRASH + "|^(?:\\S+ \\S+ )?C \\| |^\\{\"level\":\"fatal\"|^\\S+ (?:fatal|panic) ");
+    private static final String CRASH_REGEX = "^panic: |^fatal error: |^\\{\"level\":\"panic\"";
+    private static final Pattern CRASH = Pattern.compile(CRASH_REGEX);
+    private static final Pattern EXIT = Pattern.compile(PARSE_ERROR_REGEX + "|" + CRASH_REGEX
+            + "|^(?:\\S+ \\S+ )?C \\| |^\\{\"level\":\"fatal\"|^\\S+ (?:fatal|panic) ");
 
     /** A line of one of etcd's loggers: zap with JSON, zap for the console, or capnslog. */
-    private static final Pattern LOGGED =
+    private static final Pattern ETCD_LOG_LINE =
             Pattern.compile("^\\{\"level\":|^\\d{4}-\\d\\d-\\d\\d[T ]|^[A-Z] \\| |^raft|^\\[WARNING\\] ");
 
-    private static final Pattern FROM_SYSTEMD =
+    private static final Pattern SYSTEMD_LINE =
             Pattern.compile("^\\S+\\.service: |^(?:Starting|Started|Stopping|Stopped|Failed to start) ");
 
     /** More lines than this are not the error of a wrapper, but the end of a long log. */
@@ -62,56 +62,56 @@ record EtcdRun(List<String> lines) {
     private static final Pattern REMOVED = Pattern.compile("has been permanently removed from the cluster");
 
     /** Only zap's time: capnslog writes no time zone. */
-    private static final Pattern TIME = Pattern.compile("^\\{\"level\":\"\\w+\",\"ts\":\"([^\"]+)\"");
+    private static final Pattern TIMESTAMP = Pattern.compile("^\\{\"level\":\"\\w+\",\"ts\":\"([^\"]+)\"");
 
     private static final DateTimeFormatter ZAP_TIME =
             DateTimeFormatter.ofPattern("uuuu-MM-dd'T'HH:mm:ss[.SSSSSS][.SSS]XX", Locale.ROOT);
 
     /** The latest run in lines that may cover several. */
-    static EtcdRun latestIn(List<String> lines) {
-        return new EtcdRun(lines.subList(Math.max(0, lastIndexOf(BEGINS, lines)), lines.size()));
+    static InvocationLog fromLatest(List<String> lines) {
+        return new InvocationLog(lines.subList(Math.max(0, lastIndexOf(INVOCATION_START, lines)), lines.size()));
     }
 
     Stage stage() {
-        if (contains(RUNS)) {
+        if (contains(SERVER_START)) {
             return Stage.RUNNING;
         }
-        if (contains(OPENS_DATA)) {
+        if (contains(DATA_LOADING)) {
             return Stage.LOADING_DATA;
         }
         // If no line is etcd's, a wrapper or the loader has failed.
         boolean neverRan = lastMessage().isPresent()
                 && lines.size() <= MAX_WRAPPER_LINES
-                && !contains(LOGGED)
+                && !contains(ETCD_LOG_LINE)
                 && !hasCrashed()
                 && !EtcdLog.hasStackTrace(lines);
-        return neverRan || contains(BEGINS) ? Stage.CONFIGURING : Stage.UNKNOWN;
+        return neverRan || contains(INVOCATION_START) ? Stage.CONFIGURING : Stage.UNKNOWN;
     }
 
     /** The line with which etcd gave up. */
     Optional<String> exitLine() {
-        return lines.stream().filter(line -> EXITS.matcher(line).find()).findFirst();
+        return lines.stream().filter(line -> EXIT.matcher(line).find()).findFirst();
     }
 
     /** The last line, if it has no level that shows whether it is an error. */
     Optional<String> lastMessage() {
         return lines.stream()
-                .filter(line -> !line.isBlank() && !FROM_SYSTEMD.matcher(line).find())
+                .filter(line -> !line.isBlank() && !SYSTEMD_LINE.matcher(line).find())
                 .reduce((first, second) -> second)
-                .filter(line -> !LOGGED.matcher(line).find());
+                .filter(line -> !ETCD_LOG_LINE.matcher(line).find());
     }
 
     /** Whether etcd panicked, as opposed to exiting with an error. */
     boolean hasCrashed() {
-        return contains(CRASHES);
+        return contains(CRASH);
     }
 
     /** The lines since the members last changed. Earlier ones may be about a member that no longer exists. */
-    List<String> sinceMembershipChange() {
+    List<String> linesSinceMembershipChange() {
         int change = lastIndexOf(MEMBERSHIP_CHANGE, lines);
         // etcd may still apply entries while it shuts down.
         int exit = IntStream.range(0, lines.size())
-                .filter(i -> EXITS.matcher(lines.get(i)).find()
+                .filter(i -> EXIT.matcher(lines.get(i)).find()
                         || REMOVED.matcher(lines.get(i)).find())
                 .findFirst()
                 .orElse(lines.size());
@@ -119,11 +119,12 @@ record EtcdRun(List<String> lines) {
     }
 
     /** When a line was logged; empty if it does not say. */
-    static Optional<Instant> timeOf(String line) {
-        Matcher time = TIME.matcher(line);
+    static Optional<Instant> parseTimestamp(String line) {
+        Matcher matcher = TIMESTAMP.matcher(line);
         try {
-            return time.find()
-                    ? Optional.of(OffsetDateTime.parse(time.group(1), ZAP_TIME).toInstant())
+            return matcher.find()
+                    ? Optional.of(
+                            OffsetDateTime.parse(matcher.group(1), ZAP_TIME).toInstant())
                     : Optional.empty();
         } catch (DateTimeParseException e) {
             return Optional.empty();

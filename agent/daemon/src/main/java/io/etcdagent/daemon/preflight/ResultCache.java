@@ -9,7 +9,7 @@ import java.util.Optional;
 import java.util.function.Predicate;
 
 /** The result of an expensive check, for as long as its input does not change. Not thread-safe. */
-final class Memo<V> {
+final class ResultCache<V> {
 
     /** A computation that runs a program or reads files. */
     interface Computation<V> {
@@ -17,19 +17,19 @@ final class Memo<V> {
     }
 
     private final Predicate<V> isReusable;
-    private Optional<Map.Entry<Object, V>> last = Optional.empty();
+    private Optional<Map.Entry<Object, V>> entry = Optional.empty();
 
     /** @param isReusable whether a result may be reused; a failure may have a cause that is not part of the input */
-    Memo(Predicate<V> isReusable) {
+    ResultCache(Predicate<V> isReusable) {
         this.isReusable = isReusable;
     }
 
     V get(Object input, Computation<V> computation) throws IOException {
-        if (last.isPresent() && last.get().getKey().equals(input)) {
-            return last.get().getValue();
+        if (entry.isPresent() && entry.get().getKey().equals(input)) {
+            return entry.get().getValue();
         }
         V result = computation.compute();
-        last = isReusable.test(result) ? Optional.of(Map.entry(input, result)) : Optional.empty();
+        entry = isReusable.test(result) ? Optional.of(Map.entry(input, result)) : Optional.empty();
         return result;
     }
 

@@ -4,7 +4,7 @@ import io.etcdagent.daemon.cluster.HealthObservation;
 import io.etcdagent.daemon.cluster.NodeIdentity;
 import io.etcdagent.daemon.cluster.RollbackDetector.Mark;
 import io.etcdagent.daemon.cluster.UnitHistory.LastOperation;
-import io.etcdagent.daemon.diagnosis.DiskEvidence.State;
+import io.etcdagent.daemon.diagnosis.DiskEvidence.DirectoryState;
 import io.etcdagent.daemon.discovery.EtcdSettings;
 import io.etcdagent.daemon.discovery.LocalMember;
 import io.etcdagent.daemon.etcd.CertificateFacts;
@@ -28,18 +28,19 @@ import java.util.OptionalLong;
 import java.util.function.Consumer;
 
 /** The evidence next to m1 of a healthy cluster that m2 leads, and ways to change it. */
-final class TestEvidence {
+final class EvidenceFixture {
 
     static final Instant NOW = Instant.parse("2026-11-27T03:00:00Z");
     private static final Path DATA = Path.of("/var/lib/etcd");
-    private static final long MUCH = 50_000_000_000L;
+    private static final long AMPLE_FREE_BYTES = 50_000_000_000L;
 
     private final SampleCluster cluster;
     private Optional<UnitState> unit = Optional.of(unit(ActiveState.ACTIVE, "running", "success", 0, 0));
     private Optional<String> unitFailure = Optional.empty();
-    private Optional<DiskEvidence> disk = Optional.of(disk(State.HOLDS_FILES, 3, OptionalLong.of(100), MUCH));
+    private Optional<DiskEvidence> disk =
+            Optional.of(disk(DirectoryState.NOT_EMPTY, 3, OptionalLong.of(100), AMPLE_FREE_BYTES));
     private Optional<CertificateFacts> certificate = Optional.empty();
-    private Optional<LastOperation> work = Optional.empty();
+    private Optional<LastOperation> lastOperation = Optional.empty();
     private Map<MemberId, Mark> marks = Map.of();
     private final Map<String, String> values = new HashMap<>(Map.of(
             "name",
@@ -48,35 +49,35 @@ final class TestEvidence {
             DATA.toString(),
             "initial-advertise-peer-urls",
             SampleCluster.peerUrl(1).toString()));
-    private List<String> run = List.of();
-    private List<String> before = List.of();
+    private List<String> currentLog = List.of();
+    private List<String> previousLog = List.of();
 
-    private TestEvidence(int size) {
+    private EvidenceFixture(int size) {
         cluster = SampleCluster.led(size, 2);
     }
 
-    static TestEvidence of(int size) {
-        return new TestEvidence(size);
+    static EvidenceFixture of(int size) {
+        return new EvidenceFixture(size);
     }
 
     /** An m1 that keeps exiting with this status. */
-    static TestEvidence ended(int size, int status) {
+    static EvidenceFixture crashLooping(int size, int status) {
         return down(
                 size, unit(ActiveState.ACTIVATING, "auto-restart", status == 0 ? "success" : "exit-code", status, 7));
     }
 
     /** An m1 that is down, with its unit in this state. */
-    static TestEvidence down(int size, UnitState unit) {
-        TestEvidence evidence = of(size).cluster(seen -> seen.silent(1));
+    static EvidenceFixture down(int size, UnitState unit) {
+        EvidenceFixture evidence = of(size).cluster(cluster -> cluster.silent(1));
         evidence.unit = Optional.of(unit);
         return evidence;
     }
 
-    static UnitState unit(ActiveState state, String sub, String result, int status, int restarts) {
-        return new UnitState(state, sub, Optional.of("run"), Optional.of(NOW), 0, result, status, restarts);
+    static UnitState unit(ActiveState state, String subState, String result, int status, int restarts) {
+        return new UnitState(state, subState, Optional.of("run"), Optional.of(NOW), 0, result, status, restarts);
     }
 
-    static DiskEvidence disk(State state, int segments, OptionalLong snapshot, long free) {
+    static DiskEvidence disk(DirectoryState state, int segments, OptionalLong snapshot, long free) {
         return new DiskEvidence(
                 DATA,
                 state,
@@ -90,66 +91,66 @@ final class TestEvidence {
                 Optional.empty());
     }
 
-    static DiskEvidence bare(State state) {
-        return disk(state, 0, OptionalLong.empty(), MUCH);
+    static DiskEvidence diskWithoutData(DirectoryState state) {
+        return disk(state, 0, OptionalLong.empty(), AMPLE_FREE_BYTES);
     }
 
-    TestEvidence cluster(Consumer<SampleCluster> change) {
+    EvidenceFixture cluster(Consumer<SampleCluster> change) {
         change.accept(cluster);
         return this;
     }
 
-    TestEvidence noUnit(String why) {
+    EvidenceFixture noUnit(String error) {
         unit = Optional.empty();
-        unitFailure = Optional.of(why);
+        unitFailure = Optional.of(error);
         return this;
     }
 
-    TestEvidence disk(DiskEvidence now) {
-        disk = Optional.of(now);
+    EvidenceFixture disk(DiskEvidence diskEvidence) {
+        disk = Optional.of(diskEvidence);
         return this;
     }
 
-    TestEvidence diskUnknown() {
+    EvidenceFixture diskUnknown() {
         disk = Optional.empty();
         return this;
     }
 
-    TestEvidence certificate(Instant until) {
+    EvidenceFixture certificate(Instant notAfter) {
         certificate = Optional.of(
-                new CertificateFacts("CN=m1", false, NOW.minus(Duration.ofDays(365)), until, List.of(), true, true));
+                new CertificateFacts("CN=m1", false, NOW.minus(Duration.ofDays(365)), notAfter, List.of(), true, true));
         return this;
     }
 
-    TestEvidence setting(String name, String value) {
+    EvidenceFixture setting(String name, String value) {
         values.put(name, value);
         return this;
     }
 
-    TestEvidence keptDown() {
-        work = Optional.of(
+    EvidenceFixture stoppedForMaintenance() {
+        lastOperation = Optional.of(
                 new LastOperation("op-1", OperationKind.STOP, OperationState.RUNNING, Phase.HOOK, Optional.of("run")));
         return this;
     }
 
-    TestEvidence restarting() {
-        work = Optional.of(new LastOperation(
+    EvidenceFixture restarting() {
+        lastOperation = Optional.of(new LastOperation(
                 "op-1", OperationKind.RESTART, OperationState.RUNNING, Phase.VERIFY, Optional.of("run")));
         return this;
     }
 
-    TestEvidence mark(long term, long index) {
+    EvidenceFixture mark(long term, long index) {
         marks = Map.of(SampleCluster.id(1), new Mark(term, index, "2026-11-27T02:00:00Z"));
         return this;
     }
 
-    TestEvidence logged(String... lines) {
-        run = List.of(lines);
+    EvidenceFixture logged(String... lines) {
+        currentLog = List.of(lines);
         return this;
     }
 
-    TestEvidence loggedBefore(String... lines) {
-        before = List.of(lines);
+    EvidenceFixture loggedBefore(String... lines) {
+        previousLog = List.of(lines);
         return this;
     }
 
@@ -159,9 +160,9 @@ final class TestEvidence {
                 new HealthObservation(cluster.cluster(), unit, unitFailure, NOW),
                 Optional.of(configured()),
                 disk,
-                new EtcdLog(run, before),
+                new EtcdLog(currentLog, previousLog),
                 Optional.empty(),
-                work,
+                lastOperation,
                 marks,
                 List.of());
     }
@@ -174,7 +175,7 @@ final class TestEvidence {
                 Optional.empty(),
                 Optional.empty(),
                 Optional.empty(),
-                certificate.map(facts ->
-                        new CertificateFile(Path.of("/etc/etcd/pki/m1.pem"), List.of(facts), Optional.empty())));
+                certificate.map(
+                        info -> new CertificateFile(Path.of("/etc/etcd/pki/m1.pem"), List.of(info), Optional.empty())));
     }
 }

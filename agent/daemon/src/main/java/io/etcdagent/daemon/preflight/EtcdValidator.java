@@ -36,12 +36,12 @@ import java.util.stream.Stream;
  * certificate, binds its addresses, and then fails at the data directory (embed.StartEtcd). Any other ending is a
  * rejection. Invariant: this run never sees the member's data, ports or log file. Not thread-safe.
  */
-final class EtcdProgram {
+final class EtcdValidator {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(5);
 
     /** Not even root can create a directory in /proc. */
-    private static final String NO_DIRECTORY = "/proc/etcd-agent-preflight";
+    private static final String UNCREATABLE_DIRECTORY = "/proc/etcd-agent-preflight";
 
     private static final int MAX_REASON_LENGTH = 400;
 
@@ -54,19 +54,19 @@ final class EtcdProgram {
     private static final Pattern LOG_PREFIX = Pattern.compile("^[\\d-]+ [\\d:.]+ [A-Z] \\| \\S+ ");
 
     /** Settings that would make this run look up its peers, use the member's files, or log in another format. */
-    private static final Set<String> REMOVED =
+    private static final Set<String> REMOVED_SETTINGS =
             Set.of("discovery-srv", "discovery-srv-name", "enable-log-rotation", "log-format", "log-output", "wal-dir");
 
-    private final Memo<Optional<EtcdVersion>> version = new Memo<>(Optional::isPresent);
-    private final Memo<List<PreflightFinding>> validation =
-            new Memo<>(findings -> findings.stream().noneMatch(PreflightFinding::blocksRestart));
+    private final ResultCache<Optional<EtcdVersion>> versionCache = new ResultCache<>(Optional::isPresent);
+    private final ResultCache<List<PreflightFinding>> validationCache =
+            new ResultCache<>(findings -> findings.stream().noneMatch(PreflightFinding::blocksRestart));
 
     /** The version of the program; empty if it reports none. */
-    Optional<EtcdVersion> version(NextStart next, Path program) throws IOException {
-        return version.get(Memo.fingerprint(program), () -> {
-            Matcher found = VERSION.matcher(
-                    run(next, program, List.of("--version"), Map.of()).stdout());
-            return found.find() ? EtcdVersion.parse(found.group(1)) : Optional.empty();
+    Optional<EtcdVersion> version(NextStart nextStart, Path program) throws IOException {
+        return versionCache.get(ResultCache.fingerprint(program), () -> {
+            Matcher matcher = VERSION.matcher(
+                    run(nextStart, program, List.of("--version"), Map.of()).stdout());
+            return matcher.find() ? EtcdVersion.parse(matcher.group(1)) : Optional.empty();
         });
     }
 
@@ -76,29 +76,31 @@ final class EtcdProgram {
      * @param files the files that the settings name; a change to one of them makes etcd validate again
      * @throws IOException if the program did not end in time, or could not be run
      */
-    List<PreflightFinding> validate(NextStart next, Path program, List<Path> files) throws IOException {
+    List<PreflightFinding> validate(NextStart nextStart, Path program, List<Path> files) throws IOException {
         Object input = List.of(
-                next.command(),
-                next.configFile(),
-                next.settings().workingDirectory(),
-                Memo.fingerprint(program),
-                files.stream().map(Memo::fingerprint).toList());
-        return validation.get(
+                nextStart.command(),
+                nextStart.configFile(),
+                nextStart.settings().workingDirectory(),
+                ResultCache.fingerprint(program),
+                files.stream().map(ResultCache::fingerprint).toList());
+        return validationCache.get(
                 input,
-                () -> next.configFile().isPresent()
-                        ? validateFile(next, program, next.configFile().get())
-                        : validateFlags(next, program));
+                () -> nextStart.configFile().isPresent()
+                        ? validateFile(
+                                nextStart, program, nextStart.configFile().get())
+                        : validateFlags(nextStart, program));
     }
 
-    private static List<PreflightFinding> validateFlags(NextStart next, Path program) throws IOException {
-        Map<String, String> variables = variables(next.command());
-        Command.Result result = runWith(next, program, overrides(next.settings()), variables);
-        List<PreflightFinding> findings = new ArrayList<>(rejection(next, result));
-        List<String> unknown = unrecognized(result).stream()
-                .flatMap(name -> next.command().variable(name).stream())
+    private static List<PreflightFinding> validateFlags(NextStart nextStart, Path program) throws IOException {
+        Map<String, String> variables = variables(nextStart.command());
+        Command.Result result = runWithOverrides(nextStart, program, overrides(nextStart.settings()), variables);
+        List<PreflightFinding> findings = new ArrayList<>(parseRejection(nextStart, result));
+        List<String> unknown = parseUnrecognized(result).stream()
+                .flatMap(name -> nextStart.command().variable(name).stream())
                 // Units also use such variables to build the command line.
-                .filter(variable -> !String.join(" ", next.command().words()).contains(" " + variable.value()))
-                .filter(variable -> !next.command().flags().containsValue(variable.value()))
+                .filter(variable ->
+                        !String.join(" ", nextStart.command().argv()).contains(" " + variable.value()))
+                .filter(variable -> !nextStart.command().flags().containsValue(variable.value()))
                 .map(SourcedValue::source)
                 .toList();
         if (!unknown.isEmpty()) {
@@ -110,12 +112,12 @@ final class EtcdProgram {
         return findings;
     }
 
-    private static List<PreflightFinding> validateFile(NextStart next, Path program, ConfigFile file)
+    private static List<PreflightFinding> validateFile(NextStart nextStart, Path program, ConfigFile file)
             throws IOException {
-        boolean switchesUser = !next.launcher().isEmpty();
+        boolean switchesUser = !nextStart.launcher().isEmpty();
         // etcd's user can influence which file this is, and must not get a copy of one that only root may read.
         if (switchesUser
-                && !run(next, Path.of("/bin/cat"), List.of(file.path().toString()), Map.of())
+                && !run(nextStart, Path.of("/bin/cat"), List.of(file.path().toString()), Map.of())
                         .stdout()
                         .equals(file.text())) {
             return List.of(new PreflightFinding(
@@ -123,8 +125,8 @@ final class EtcdProgram {
                     "etcd's user may not read " + file.path() + ".",
                     "Correct its owner or mode"));
         }
-        Map<String, String> overrides = overrides(next.settings());
-        Set<String> replaced = new HashSet<>(REMOVED);
+        Map<String, String> overrides = overrides(nextStart.settings());
+        Set<String> replaced = new HashSet<>(REMOVED_SETTINGS);
         replaced.addAll(overrides.keySet());
         String added = overrides.entrySet().stream()
                 .map(entry -> entry.getKey().equals("log-outputs")
@@ -133,7 +135,7 @@ final class EtcdProgram {
                 .collect(Collectors.joining());
         Path copy;
         try {
-            copy = writeTemporary(file.textWith(replaced, added), switchesUser ? "rw-r--r--" : "rw-------");
+            copy = writeTemporary(file.rewrite(replaced, added), switchesUser ? "rw-r--r--" : "rw-------");
         } catch (IOException e) {
             // A full disk is a common reason for a restart, and must not prevent it.
             return List.of(new PreflightFinding(
@@ -144,12 +146,17 @@ final class EtcdProgram {
         }
         List<PreflightFinding> findings = new ArrayList<>();
         try {
-            findings.addAll(rejection(
-                    next, runWith(next, program, Map.of("config-file", copy.toString()), variables(next.command()))));
+            findings.addAll(parseRejection(
+                    nextStart,
+                    runWithOverrides(
+                            nextStart,
+                            program,
+                            Map.of("config-file", copy.toString()),
+                            variables(nextStart.command()))));
         } finally {
             Files.deleteIfExists(copy);
         }
-        List<String> unknown = unknownKeys(next, program, file);
+        List<String> unknown = findUnknownKeys(nextStart, program, file);
         if (!unknown.isEmpty()) {
             findings.add(new PreflightFinding(
                     Kind.IGNORED_SETTINGS,
@@ -173,7 +180,7 @@ final class EtcdProgram {
     }
 
     /** etcd says nothing about unknown keys, but it names unknown variables. So it gets the keys as variables. */
-    private static List<String> unknownKeys(NextStart next, Path program, ConfigFile file) throws IOException {
+    private static List<String> findUnknownKeys(NextStart nextStart, Path program, ConfigFile file) throws IOException {
         Map<String, String> variables = new HashMap<>();
         file.settings().forEach((key, value) -> {
             if (file.topLevelKeys().contains(key) && key.matches("[\\w-]+") && value.matches("[^\\x00]+")) {
@@ -185,14 +192,14 @@ final class EtcdProgram {
         variables.put("ETCD_DATA_DIR", "/dev/null/none");
         variables.remove("ETCD_CONFIG_FILE");
         variables.remove("ETCD_LOG_OUTPUTS");
-        Set<String> unrecognized = unrecognized(run(next, program, List.of(), variables));
+        Set<String> unrecognized = parseUnrecognized(run(nextStart, program, List.of(), variables));
         // ETCD_DATA_DIR is also what data_dir would become.
         return file.topLevelKeys().stream()
                 .filter(key -> key.contains("_") || unrecognized.contains(EtcdSettings.variable(key)))
                 .toList();
     }
 
-    private static Set<String> unrecognized(Command.Result result) {
+    private static Set<String> parseUnrecognized(Command.Result result) {
         return UNRECOGNIZED
                 .matcher(result.stderr())
                 .results()
@@ -203,16 +210,16 @@ final class EtcdProgram {
     /** The settings that keep this run away from the member, by the names of their flags. */
     private static Map<String, String> overrides(EtcdSettings settings) {
         Map<String, String> overrides = new TreeMap<>();
-        overrides.put("data-dir", NO_DIRECTORY);
-        overrides.put("listen-peer-urls", onAnyPort(settings, "listen-peer-urls", "0"));
-        overrides.put("listen-client-urls", onAnyPort(settings, "listen-client-urls", "0"));
+        overrides.put("data-dir", UNCREATABLE_DIRECTORY);
+        overrides.put("listen-peer-urls", rewritePorts(settings, "listen-peer-urls", "0"));
+        overrides.put("listen-client-urls", rewritePorts(settings, "listen-client-urls", "0"));
         if (!settings.isSet("listen-client-urls") && !settings.isSet("advertise-client-urls")) {
             // etcd requires the second as soon as the first is set.
             overrides.put("advertise-client-urls", "http://localhost:2379");
         }
         if (settings.isSet("listen-client-http-urls")) {
             // etcd compares these with the other client URLs as text, and rejects a duplicate.
-            overrides.put("listen-client-http-urls", onAnyPort(settings, "listen-client-http-urls", "00"));
+            overrides.put("listen-client-http-urls", rewritePorts(settings, "listen-client-http-urls", "00"));
         }
         if (settings.isSet("log-outputs")) {
             overrides.put("log-outputs", "stderr");
@@ -224,7 +231,7 @@ final class EtcdProgram {
     }
 
     /** A malformed URL stays, for etcd to reject. A Unix socket is replaced, because etcd would delete the member's. */
-    private static String onAnyPort(EtcdSettings settings, String name, String port) {
+    private static String rewritePorts(EtcdSettings settings, String name, String port) {
         String urls = settings.isSet(name) ? settings.get(name).orElseThrow().value() : "http://127.0.0.1:0";
         return Stream.of(urls.split(",", -1))
                 .map(String::strip)
@@ -248,13 +255,13 @@ final class EtcdProgram {
     }
 
     /** Overrides each setting where the unit sets it, so that etcd still rejects a flag beside its variable. */
-    private static Command.Result runWith(
-            NextStart next, Path program, Map<String, String> overrides, Map<String, String> unitVariables)
+    private static Command.Result runWithOverrides(
+            NextStart nextStart, Path program, Map<String, String> overrides, Map<String, String> unitVariables)
             throws IOException {
-        EtcdCommand command = next.command();
+        EtcdCommand command = nextStart.command();
         Map<String, String> variables = new HashMap<>(unitVariables);
         List<String> arguments = new ArrayList<>();
-        REMOVED.forEach(name -> variables.remove(EtcdSettings.variable(name)));
+        REMOVED_SETTINGS.forEach(name -> variables.remove(EtcdSettings.variable(name)));
         overrides.forEach((name, value) -> {
             String variable = EtcdSettings.variable(name);
             boolean hasFlag = command.flags().containsKey(name);
@@ -266,36 +273,37 @@ final class EtcdProgram {
             }
         });
         boolean skipValue = false;
-        for (String word : command.words().subList(1, command.words().size())) {
-            Matcher flag = FLAG.matcher(word);
-            boolean replaced =
-                    flag.matches() && (overrides.containsKey(flag.group(1)) || REMOVED.contains(flag.group(1)));
-            if (!replaced && (!skipValue || word.startsWith("-"))) {
-                arguments.add(word);
+        for (String argument : command.argv().subList(1, command.argv().size())) {
+            Matcher flag = FLAG.matcher(argument);
+            boolean replaced = flag.matches()
+                    && (overrides.containsKey(flag.group(1)) || REMOVED_SETTINGS.contains(flag.group(1)));
+            if (!replaced && (!skipValue || argument.startsWith("-"))) {
+                arguments.add(argument);
             }
             skipValue = replaced && flag.group(2) == null;
         }
-        return run(next, program, arguments, variables);
+        return run(nextStart, program, arguments, variables);
     }
 
     private static Command.Result run(
-            NextStart next, Path program, List<String> arguments, Map<String, String> variables) throws IOException {
-        List<String> command = new ArrayList<>(next.launcher());
+            NextStart nextStart, Path program, List<String> arguments, Map<String, String> variables)
+            throws IOException {
+        List<String> command = new ArrayList<>(nextStart.launcher());
         command.add(program.toString());
         command.addAll(arguments);
         return new Command(
                         command,
                         TIMEOUT,
                         Optional.of(variables),
-                        Optional.of(next.settings().workingDirectory()).filter(Files::isExecutable))
+                        Optional.of(nextStart.settings().workingDirectory()).filter(Files::isExecutable))
                 .run();
     }
 
-    private static List<PreflightFinding> rejection(NextStart next, Command.Result result) {
+    private static List<PreflightFinding> parseRejection(NextStart nextStart, Command.Result result) {
         List<String> lines =
                 result.stderr().lines().filter(line -> !line.isBlank()).toList();
-        String reason = reason(lines).orElse("exit status " + result.exit());
-        if (reason.contains(NO_DIRECTORY)) {
+        String reason = findReason(lines).orElse("exit status " + result.exit());
+        if (reason.contains(UNCREATABLE_DIRECTORY)) {
             return List.of();
         }
         String quoted = reason.substring(0, Math.min(reason.length(), MAX_REASON_LENGTH))
@@ -304,22 +312,24 @@ final class EtcdProgram {
                 Kind.SETTINGS_REJECTED,
                 "etcd rejects its settings: " + quoted.replaceFirst("\\.$", "") + ".",
                 "Correct them in "
-                        + next.configFile()
+                        + nextStart
+                                .configFile()
                                 .map(file -> file.path().toString())
-                                .orElse("the unit or its environment file (see: systemctl cat " + next.unit() + ")")));
+                                .orElse("the unit or its environment file (see: systemctl cat " + nextStart.unit()
+                                        + ")")));
     }
 
     /** The cause is in the last line, unless the usage or a stack trace follows it. */
-    private static Optional<String> reason(List<String> lines) {
+    private static Optional<String> findReason(List<String> lines) {
         int usage = lines.indexOf("Usage:");
         return lines.stream()
                 .filter(line -> line.startsWith("panic: "))
                 .findFirst()
                 .or(() -> (usage > 0 ? lines.subList(0, usage) : lines).stream().reduce((first, second) -> second))
-                .map(EtcdProgram::withoutLogFormat);
+                .map(EtcdValidator::stripLogFormat);
     }
 
-    private static String withoutLogFormat(String line) {
+    private static String stripLogFormat(String line) {
         String fields = JSON_FIELD
                 .matcher(line)
                 .results()

@@ -28,91 +28,92 @@ import java.util.Optional;
  * A cluster of three real members, one of which is to be broken, with all parts of an agent that diagnoses it. Between
  * two provocations, this member is down and its data is good.
  */
-final class BreakableCluster implements AutoCloseable {
+final class ClusterFixture implements AutoCloseable {
 
-    private static final Duration SOON = Duration.ofSeconds(30);
-    private static final int MEMBERS = 3;
+    private static final Duration TIMEOUT = Duration.ofSeconds(30);
+    private static final int CLUSTER_SIZE = 3;
 
     /** How the members are started. */
-    enum Kind {
+    enum ClusterKind {
         PLAIN,
         TLS,
         /** Members take a snapshot after every few writes, and their leader compares their data every second. */
         SNAPSHOTS
     }
 
-    private final Kind kind;
+    private final ClusterKind kind;
     private final LocalCluster cluster;
     private final TestConnections connections;
     private final Path directory = FileTree.createTempDirectory("etcd-broken-");
-    private final EtcdProcess other;
-    private final BrokenMember broken;
+    private final EtcdProcess healthyMember;
+    private final FaultyMember faultyMember;
     private final NodeIdentity identity;
     private final TestObserver observer;
 
-    private BreakableCluster(Kind kind, LocalCluster cluster) {
+    private ClusterFixture(ClusterKind kind, LocalCluster cluster) {
         this.kind = kind;
         this.cluster = cluster;
-        this.connections = kind == Kind.TLS ? TestConnections.tls(cluster) : TestConnections.plain();
-        this.other = cluster.leader();
-        EtcdProcess member = others(other).get(0);
-        this.broken = new BrokenMember(member, directory);
-        this.observer = TestObserver.member(member, connections, broken.state());
+        this.connections = kind == ClusterKind.TLS ? TestConnections.tls(cluster) : TestConnections.plain();
+        this.healthyMember = cluster.leader();
+        EtcdProcess member = healthyMembers(healthyMember).get(0);
+        this.faultyMember = new FaultyMember(member, directory);
+        this.observer = TestObserver.member(member, connections, faultyMember.stateDirectory());
         // The agent must know its member before it breaks.
-        look();
+        observeCluster();
         member.stop();
-        broken.start();
-        broken.awaitHealthy();
+        faultyMember.start();
+        faultyMember.awaitHealthy();
         this.identity = new NodeIdentity(
                 "host1",
                 "test",
-                broken.unit().name(),
+                faultyMember.unit().name(),
                 "child-process",
-                broken.unit().manualCommands());
-        broken.stop();
+                faultyMember.unit().manualCommands());
+        faultyMember.stop();
     }
 
-    static BreakableCluster start(Kind kind) {
+    static ClusterFixture start(ClusterKind kind) {
         LocalCluster cluster = switch (kind) {
-            case PLAIN -> LocalCluster.plain(MEMBERS);
-            case TLS -> LocalCluster.tls(MEMBERS);
+            case PLAIN -> LocalCluster.plain(CLUSTER_SIZE);
+            case TLS -> LocalCluster.tls(CLUSTER_SIZE);
             case SNAPSHOTS ->
-                LocalCluster.plain(MEMBERS, List.of("--snapshot-count=20", "--experimental-corrupt-check-time=1s"));
+                LocalCluster.plain(
+                        CLUSTER_SIZE, List.of("--snapshot-count=20", "--experimental-corrupt-check-time=1s"));
         };
         try {
-            return new BreakableCluster(kind, cluster);
+            return new ClusterFixture(kind, cluster);
         } catch (RuntimeException | AssertionError e) {
             cluster.close();
             throw e;
         }
     }
 
-    Kind kind() {
+    ClusterKind kind() {
         return kind;
     }
 
     /** The member to be broken. */
-    BrokenMember broken() {
-        return broken;
+    FaultyMember faultyMember() {
+        return faultyMember;
     }
 
     /** A member that is not to be broken. It was the leader when the cluster started. */
-    EtcdProcess other() {
-        return other;
+    EtcdProcess healthyMember() {
+        return healthyMember;
     }
 
     /** The members that are not to be broken. */
-    List<EtcdProcess> others() {
-        return others(broken.member());
+    List<EtcdProcess> healthyMembers() {
+        return healthyMembers(faultyMember.member());
     }
 
-    private List<EtcdProcess> others(EtcdProcess than) {
-        return cluster.members().stream().filter(member -> member != than).toList();
+    private List<EtcdProcess> healthyMembers(EtcdProcess excluded) {
+        return cluster.members().stream().filter(member -> member != excluded).toList();
     }
 
     /** The initial cluster as in etcd's settings: {@code NAME=URL,...}. */
     String initialCluster() {
-        return broken.setting("initial-cluster");
+        return faultyMember.setting("initial-cluster");
     }
 
     LocalCluster cluster() {
@@ -121,15 +122,16 @@ final class BreakableCluster implements AutoCloseable {
 
     /** An operator's client for the member that is not to be broken, without TLS. */
     Etcdctl etcdctl() {
-        return new Etcdctl(other.clientUrl());
+        return new Etcdctl(healthyMember.clientUrl());
     }
 
     /** The id of the member to be broken, as etcd prints it. */
-    String brokenId() {
+    String faultyMemberId() {
         try {
-            return connections.to(other).members(SOON).members().stream()
-                    .filter(each -> each.peerUrls().contains(broken.member().peerUrl()))
-                    .map(each -> each.id().hex())
+            return connections.to(healthyMember).members(TIMEOUT).members().stream()
+                    .filter(member ->
+                            member.peerUrls().contains(faultyMember.member().peerUrl()))
+                    .map(member -> member.id().hex())
                     .findFirst()
                     .orElseThrow(() -> new AssertionError("the broken member is no member"));
         } catch (EtcdException e) {
@@ -139,9 +141,9 @@ final class BreakableCluster implements AutoCloseable {
 
     /** Writes this many keys. */
     void write(int keys) {
-        EtcdConnection to = connections.to(other);
+        EtcdConnection connection = connections.to(healthyMember);
         for (int i = 0; i < keys; i++) {
-            put(to, "/written/" + i, Integer.toString(i));
+            put(connection, "/written/" + i, Integer.toString(i));
         }
     }
 
@@ -149,21 +151,23 @@ final class BreakableCluster implements AutoCloseable {
     void awaitCaughtUp() {
         Await.until(
                 "the member has what was written",
-                SOON,
-                () -> connections.to(broken.member()).status(SOON).raftIndex()
-                        >= connections.to(other).status(SOON).raftIndex());
+                TIMEOUT,
+                () -> connections.to(faultyMember.member()).status(TIMEOUT).raftIndex()
+                        >= connections.to(healthyMember).status(TIMEOUT).raftIndex());
     }
 
     /** Writes one key through the member that is not to be broken. */
     void write(String key, String value) {
-        put(connections.to(other), key, value);
+        put(connections.to(healthyMember), key, value);
     }
 
-    private static void put(EtcdConnection to, String key, String value) {
+    private static void put(EtcdConnection connection, String key, String value) {
         // etcd gives up a write if it has to find another leader meanwhile. A write that it rejects fails for good.
-        Await.until(key + " is written", SOON, () -> {
+        Await.until(key + " is written", TIMEOUT, () -> {
             try {
-                return to.commit(Transaction.begin().put(key, value), SOON).succeeded();
+                return connection
+                        .commit(Transaction.begin().put(key, value), TIMEOUT)
+                        .succeeded();
             } catch (EtcdException e) {
                 if (e.kind() == EtcdException.Kind.TIMEOUT || e.kind() == EtcdException.Kind.UNREACHABLE) {
                     throw e;
@@ -177,24 +181,24 @@ final class BreakableCluster implements AutoCloseable {
     DiagnosisReport diagnosis() {
         return new Diagnostics(
                         identity,
-                        broken.unit(),
-                        this::check,
-                        this::configured,
+                        faultyMember.unit(),
+                        this::observe,
+                        this::discoverMember,
                         Optional::empty,
                         new DiskReader(LockTable.ofKernel(), System::nanoTime),
                         Map::of)
                 .get();
     }
 
-    private HealthObservation check() {
+    private HealthObservation observe() {
         return new HealthObservation(
-                look(),
-                Optional.of(broken.unitState()),
+                observeCluster(),
+                Optional.of(faultyMember.unitState()),
                 Optional.empty(),
                 Clock.systemUTC().instant());
     }
 
-    private ClusterView look() {
+    private ClusterView observeCluster() {
         try {
             return observer.observe();
         } catch (InterruptedException e) {
@@ -203,21 +207,22 @@ final class BreakableCluster implements AutoCloseable {
         }
     }
 
-    private Optional<LocalMember> configured() {
-        return ChildProcessDiscovery.discover(broken.program(), broken.environment(), broken.state())
+    private Optional<LocalMember> discoverMember() {
+        return ChildProcessDiscovery.discover(
+                        faultyMember.program(), faultyMember.environmentFile(), faultyMember.stateDirectory())
                 .member();
     }
 
     /** Starts the members that were stopped, and repairs the broken one, which stays down. */
-    void heal() {
-        broken.heal();
-        others().stream().filter(member -> !member.isRunning()).forEach(EtcdProcess::start);
-        cluster.awaitHealthy(SOON);
+    void reset() {
+        faultyMember.reset();
+        healthyMembers().stream().filter(member -> !member.isRunning()).forEach(EtcdProcess::start);
+        cluster.awaitHealthy(TIMEOUT);
     }
 
     @Override
     public void close() {
-        broken.close();
+        faultyMember.close();
         observer.close();
         cluster.close();
         FileTree.delete(directory);

@@ -1,0 +1,72 @@
+package io.etcdagent.daemon.diagnosis;
+
+import static io.etcdagent.daemon.diagnosis.ExpectedOutcome.exits;
+import static io.etcdagent.daemon.diagnosis.ExpectedOutcome.keepsRunning;
+
+import io.etcdagent.daemon.diagnosis.ClusterFixture.ClusterKind;
+import io.etcdagent.testkit.TestCertificates;
+import io.etcdagent.testkit.TestCertificates.IssuedCertificate;
+import java.nio.file.Path;
+import java.util.List;
+
+/** Certificates that one side rejects. */
+final class CertificateScenarios {
+
+    private CertificateScenarios() {}
+
+    static List<FailureScenario> all() {
+        return List.of(
+                FailureScenario.of(
+                        "certificates-expired",
+                        ClusterKind.TLS,
+                        CertificateScenarios::useExpiredCertificate,
+                        // The peers reject it. Which alert they send depends on the version of Go that etcd was built
+                        // with.
+                        keepsRunning("remote error: tls: (bad|expired) certificate")
+                                .diagnosedWithoutLogAs("certificate-expired")),
+                FailureScenario.of(
+                        "wrong-authority",
+                        ClusterKind.TLS,
+                        CertificateScenarios::trustWrongCa,
+                        keepsRunning("certificate signed by unknown authority").diagnosedAs("certificate-authority")),
+                FailureScenario.of(
+                        "certificate-missing",
+                        ClusterKind.TLS,
+                        CertificateScenarios::useMissingCertificate,
+                        exits(1, "no such file or directory").diagnosedAs("tls-files")));
+    }
+
+    private static void useExpiredCertificate(ClusterFixture cluster) {
+        FaultyMember member = cluster.faultyMember();
+        IssuedCertificate expired = cluster.cluster()
+                .certificates()
+                .issueExpired(
+                        "expired",
+                        List.of("IP:" + member.member().peerUrl().getHost(), "IP:127.0.0.1", "DNS:localhost"));
+        for (String prefix : List.of("", "peer-")) {
+            member.set(prefix + "cert-file", expired.certificate().toString());
+            member.set(prefix + "key-file", expired.key().toString());
+        }
+        member.start();
+    }
+
+    private static void trustWrongCa(ClusterFixture cluster) {
+        Path wrongCa = TestCertificates.create(
+                        cluster.faultyMember().stateDirectory().resolve("foreign"))
+                .ca();
+        cluster.faultyMember().set("trusted-ca-file", wrongCa.toString());
+        cluster.faultyMember().set("peer-trusted-ca-file", wrongCa.toString());
+        cluster.faultyMember().start();
+    }
+
+    private static void useMissingCertificate(ClusterFixture cluster) {
+        cluster.faultyMember()
+                .set(
+                        "peer-cert-file",
+                        cluster.faultyMember()
+                                .stateDirectory()
+                                .resolve("nowhere.pem")
+                                .toString());
+        cluster.faultyMember().start();
+    }
+}

@@ -1,0 +1,130 @@
+package io.etcdagent.daemon.diagnosis;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import io.etcdagent.protocol.DiagnosisReport.FindingView;
+import io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice;
+import java.io.IOException;
+import java.io.InputStream;
+import java.nio.charset.StandardCharsets;
+import java.util.List;
+import java.util.Objects;
+import java.util.Optional;
+import java.util.Set;
+import java.util.TreeSet;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.MethodSource;
+
+/** Every failure, with lines as etcd 3.3 to 3.6 print them. */
+final class FailureCatalogTest {
+
+    /** A line of a log, and the failure that it indicates. */
+    record LogSample(String id, String version, String line) {
+        static LogSample parse(String row) {
+            String[] fields = row.split(" ", 3);
+            return new LogSample(fields[0], fields[1], fields[2]);
+        }
+    }
+
+    static List<LogSample> samples() throws IOException {
+        return rows("printed.txt").map(LogSample::parse).toList();
+    }
+
+    static List<String> nearMisses() throws IOException {
+        return rows("near-misses.txt").toList();
+    }
+
+    static List<Failure> failures() {
+        return FailureCatalog.ALL;
+    }
+
+    private static Stream<String> rows(String resource) throws IOException {
+        try (InputStream stream =
+                Objects.requireNonNull(FailureCatalogTest.class.getResourceAsStream(resource), resource)) {
+            return new String(stream.readAllBytes(), StandardCharsets.UTF_8)
+                    .lines()
+                    .filter(row -> !row.startsWith("#"));
+        }
+    }
+
+    @ParameterizedTest
+    @MethodSource("samples")
+    void findMention_sampleLine_matchesExpectedFailure(LogSample sample) {
+        Optional<String> actualId = findMention(sample.line())
+                .or(() ->
+                        Diagnosis.of(EvidenceFixture.crashLooping(3, 1)
+                                        .logged(sample.line())
+                                        .evidence())
+                                .findings()
+                                .stream()
+                                .findFirst()
+                                .map(FindingView::id));
+        assertEquals(Optional.of(sample.id()), actualId);
+    }
+
+    @ParameterizedTest
+    @MethodSource("nearMisses")
+    void findMention_nearMiss_returnsEmpty(String line) {
+        assertEquals(Optional.empty(), findMention(line));
+    }
+
+    private static Optional<String> findMention(String line) {
+        return FailureCatalog.findMention(line)
+                .map(mention -> mention.failure().id().wireName());
+    }
+
+    @ParameterizedTest
+    @MethodSource("failures")
+    void failure_hasSamplesFromSeveralVersionsOrProof(Failure failure) throws IOException {
+        Set<String> versions = samples().stream()
+                .filter(sample -> sample.id().equals(failure.id().wireName()))
+                .map(LogSample::version)
+                .collect(Collectors.toCollection(TreeSet::new));
+        assertTrue(
+                failure.logPatterns().isEmpty() || versions.size() > 1,
+                failure.id().wireName());
+        assertFalse(
+                failure.logPatterns().isEmpty() && failure.proof().isEmpty(),
+                "nothing shows " + failure.id().wireName());
+        assertFalse(failure.preconditions().isEmpty(), "a line alone is no diagnosis");
+    }
+
+    @ParameterizedTest
+    @MethodSource("failures")
+    void failure_hasCompleteSentencesAndAdvice(Failure failure) {
+        assertTrue(
+                failure.id().wireName().matches("[a-z0-9]+(-[a-z0-9]+)*"),
+                failure.id().wireName());
+        for (String sentence : List.of(failure.description(), failure.warning())) {
+            assertTrue(sentence.matches("(?:[A-Z{]|etcd|systemd).*\\."), sentence);
+        }
+        assertTrue(failure.explanation().isEmpty() || failure.explanation().endsWith("."), failure.explanation());
+        assertTrue(
+                !failure.advice().isEmpty() || failure.recovery() == RecoveryAdvice.RECOMMENDED,
+                failure.id().wireName());
+        Evidence evidence = EvidenceFixture.of(3).evidence();
+        Stream.concat(
+                        Stream.of(failure.description(), failure.explanation(), failure.warning()),
+                        failure.advice().stream().flatMap(advice -> advice.steps(evidence).stream()))
+                .map(evidence::expand)
+                .forEach(text -> assertFalse(text.matches(".*[{}].*"), text));
+    }
+
+    @Test
+    void ids_areUniqueAndIncludeRecoverableFailures() {
+        List<String> ids = FailureCatalog.ALL.stream()
+                .map(failure -> failure.id().wireName())
+                .toList();
+        assertEquals(ids.size(), Set.copyOf(ids).size(), ids.toString());
+        List<String> recoverable = FailureCatalog.ALL.stream()
+                .filter(failure -> failure.recovery() == RecoveryAdvice.RECOMMENDED)
+                .map(failure -> failure.id().wireName())
+                .toList();
+        assertTrue(recoverable.containsAll(List.of("rolled-back", "wiped", "removed")), recoverable.toString());
+    }
+}

@@ -1,0 +1,42 @@
+package io.etcdagent.daemon.diagnosis;
+
+import static io.etcdagent.daemon.diagnosis.ExpectedOutcome.exits;
+import static io.etcdagent.daemon.diagnosis.ExpectedOutcome.keepsRunning;
+
+import io.etcdagent.testkit.EtcdProcess;
+import java.util.List;
+
+/** Other members that cannot be reached. */
+final class NetworkScenarios {
+
+    private NetworkScenarios() {}
+
+    static List<FailureScenario> all() {
+        return List.of(
+                FailureScenario.of(
+                        "one-peer-unreachable",
+                        NetworkScenarios::stopOnePeer,
+                        keepsRunning("prober detected unhealthy status|health check for peer \\w+ could not connect")
+                                .diagnosedAs("peer-unreachable")),
+                FailureScenario.of(
+                        "no-peer-to-join",
+                        NetworkScenarios::joinWithAllPeersDown,
+                        exits(1, "cannot fetch cluster info from peer urls")
+                                .diagnosedAs("bootstrap-peers-unreachable")));
+    }
+
+    private static void stopOnePeer(ClusterFixture cluster) {
+        cluster.healthyMembers().stream()
+                .filter(member -> member != cluster.healthyMember())
+                .forEach(EtcdProcess::stop);
+        cluster.faultyMember().start();
+    }
+
+    private static void joinWithAllPeersDown(ClusterFixture cluster) {
+        cluster.healthyMembers().forEach(EtcdProcess::stop);
+        cluster.faultyMember().backUpData();
+        cluster.faultyMember().deleteData();
+        cluster.faultyMember().set("initial-cluster-state", "existing");
+        cluster.faultyMember().start();
+    }
+}
