@@ -3,6 +3,7 @@ package io.etcdagent.protocol;
 import io.avaje.jsonb.Json;
 import java.time.Duration;
 import java.util.List;
+import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -47,53 +48,87 @@ public record OperationRequest(
         return seconds == null ? Duration.ofSeconds(2) : Duration.ofMillis(Math.round(seconds * 1000));
     }
 
-    /** A request that leaves everything else to the agent. */
+    /** Returns a request with default options. */
     public static OperationRequest of(OperationKind kind) {
-        return new OperationRequest(kind, null, null, null, false, false, null, null, null, null);
+        return new Builder(kind).build();
     }
 
-    public OperationRequest withReason(@Nullable String text) {
-        return new OperationRequest(
-                kind, text, hook, settleSeconds, dryRun, allowOutage, overrides, keepRevisions, cluster, backup);
+    public OperationRequest withReason(@Nullable String value) {
+        return copy(builder -> builder.reason = value);
     }
 
-    public OperationRequest withHook(@Nullable String step) {
-        return new OperationRequest(
-                kind, reason, step, settleSeconds, dryRun, allowOutage, overrides, keepRevisions, cluster, backup);
+    public OperationRequest withHook(@Nullable String value) {
+        return copy(builder -> builder.hook = value);
     }
 
-    public OperationRequest withSettleSeconds(@Nullable Double seconds) {
-        return new OperationRequest(
-                kind, reason, hook, seconds, dryRun, allowOutage, overrides, keepRevisions, cluster, backup);
+    public OperationRequest withSettleSeconds(@Nullable Double value) {
+        return copy(builder -> builder.settleSeconds = value);
     }
 
-    public OperationRequest withDryRun(boolean only) {
-        return new OperationRequest(
-                kind, reason, hook, settleSeconds, only, allowOutage, overrides, keepRevisions, cluster, backup);
+    public OperationRequest withDryRun(boolean value) {
+        return copy(builder -> builder.dryRun = value);
     }
 
-    public OperationRequest withAllowOutage(boolean allowed) {
-        return new OperationRequest(
-                kind, reason, hook, settleSeconds, dryRun, allowed, overrides, keepRevisions, cluster, backup);
+    public OperationRequest withAllowOutage(boolean value) {
+        return copy(builder -> builder.allowOutage = value);
     }
 
-    public OperationRequest withOverrides(@Nullable List<String> gates) {
-        return new OperationRequest(
-                kind, reason, hook, settleSeconds, dryRun, allowOutage, gates, keepRevisions, cluster, backup);
+    public OperationRequest withOverrides(@Nullable List<String> value) {
+        return copy(builder -> builder.overrides = value);
     }
 
-    public OperationRequest withKeepRevisions(@Nullable Long count) {
-        return new OperationRequest(
-                kind, reason, hook, settleSeconds, dryRun, allowOutage, overrides, count, cluster, backup);
+    public OperationRequest withKeepRevisions(@Nullable Long value) {
+        return copy(builder -> builder.keepRevisions = value);
     }
 
-    public OperationRequest withCluster(@Nullable String name) {
-        return new OperationRequest(
-                kind, reason, hook, settleSeconds, dryRun, allowOutage, overrides, keepRevisions, name, backup);
+    public OperationRequest withCluster(@Nullable String value) {
+        return copy(builder -> builder.cluster = value);
     }
 
-    public OperationRequest withBackup(@Nullable String file) {
-        return new OperationRequest(
-                kind, reason, hook, settleSeconds, dryRun, allowOutage, overrides, keepRevisions, cluster, file);
+    public OperationRequest withBackup(@Nullable String value) {
+        return copy(builder -> builder.backup = value);
+    }
+
+    private OperationRequest copy(Consumer<Builder> change) {
+        Builder builder = Builder.from(this);
+        change.accept(builder);
+        return builder.build();
+    }
+
+    private static final class Builder {
+
+        private final OperationKind kind;
+        private @Nullable String reason;
+        private @Nullable String hook;
+        private @Nullable Double settleSeconds;
+        private boolean dryRun;
+        private boolean allowOutage;
+        private @Nullable List<String> overrides;
+        private @Nullable Long keepRevisions;
+        private @Nullable String cluster;
+        private @Nullable String backup;
+
+        Builder(OperationKind kind) {
+            this.kind = kind;
+        }
+
+        static Builder from(OperationRequest request) {
+            Builder builder = new Builder(request.kind);
+            builder.reason = request.reason;
+            builder.hook = request.hook;
+            builder.settleSeconds = request.settleSeconds;
+            builder.dryRun = request.dryRun;
+            builder.allowOutage = request.allowOutage;
+            builder.overrides = request.overrides;
+            builder.keepRevisions = request.keepRevisions;
+            builder.cluster = request.cluster;
+            builder.backup = request.backup;
+            return builder;
+        }
+
+        OperationRequest build() {
+            return new OperationRequest(
+                    kind, reason, hook, settleSeconds, dryRun, allowOutage, overrides, keepRevisions, cluster, backup);
+        }
     }
 }

@@ -296,8 +296,9 @@ final class OperationCommands {
             }
             return RolloutCommands.start(
                     ctl,
-                    new RolloutRequest(
-                            RolloutKind.DEFRAGMENT, reason.text(), null, null, null, null, 0, request.dryRun()),
+                    RolloutRequest.of(RolloutKind.DEFRAGMENT)
+                            .withReason(reason.text())
+                            .withDryRun(request.dryRun()),
                     yes,
                     false);
         }

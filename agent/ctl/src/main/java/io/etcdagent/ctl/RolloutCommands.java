@@ -99,16 +99,15 @@ final class RolloutCommands {
             if (dryRun && detach) {
                 throw usage("--detach and --dry-run cannot be used together");
             }
-            RolloutRequest request = new RolloutRequest(
-                    RolloutKind.RESTART,
-                    reason.text(),
-                    hook.name(),
-                    settle.seconds(),
-                    members(),
-                    ifVersionOlderThan,
-                    failureBudget,
-                    dryRun,
-                    window);
+            RolloutRequest request = RolloutRequest.of(RolloutKind.RESTART)
+                    .withReason(reason.text())
+                    .withHook(hook.name())
+                    .withSettleSeconds(settle.seconds())
+                    .withMembers(members())
+                    .withIfVersionOlderThan(ifVersionOlderThan)
+                    .withFailureBudget(failureBudget)
+                    .withDryRun(dryRun)
+                    .withWindow(window);
             return start(ctl, request, yes, detach);
         }
 
@@ -250,7 +249,7 @@ final class RolloutCommands {
         }
         if (!yes) {
             ctl.requireInteractive();
-            if (plan(ctl, request.asDryRun()) != ExitCode.OK) {
+            if (plan(ctl, request.withDryRun(true)) != ExitCode.OK) {
                 return ExitCode.REFUSED;
             }
             if (!ctl.terminal().confirm("Start it?")) {

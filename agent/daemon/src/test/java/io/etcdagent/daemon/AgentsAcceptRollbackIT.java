@@ -7,6 +7,7 @@ import io.etcdagent.daemon.cluster.RollbackDetector;
 import io.etcdagent.protocol.AcceptRollbackRequest;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationState;
+import io.etcdagent.protocol.RolloutKind;
 import io.etcdagent.protocol.RolloutRequest;
 import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.protocol.Verdict;
@@ -46,7 +47,7 @@ final class AgentsAcceptRollbackIT {
             TestAgent first = agents.get(0);
             // The snapshot holds an earlier acceptance and a running rollout, which then ends.
             first.client().acceptRollback(ACCEPT);
-            first.startRollout(RolloutRequest.restart("a test", null, null));
+            first.startRollout(RolloutRequest.of(RolloutKind.RESTART).withReason("a test"));
             Path snapshot = snapshot(first, "during-rollout.db");
             awaitRollout(first, RolloutState.SUCCEEDED);
             agents.awaitIdle();

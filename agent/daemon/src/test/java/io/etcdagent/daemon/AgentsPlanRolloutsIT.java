@@ -93,6 +93,10 @@ final class AgentsPlanRolloutsIT {
     }
 
     private static RolloutRequest request(@Nullable String olderThan, boolean dryRun) {
-        return new RolloutRequest(null, "a test", null, 0.2, null, olderThan, 0, dryRun);
+        return RolloutRequest.defaults()
+                .withReason("a test")
+                .withSettleSeconds(0.2)
+                .withIfVersionOlderThan(olderThan)
+                .withDryRun(dryRun);
     }
 }

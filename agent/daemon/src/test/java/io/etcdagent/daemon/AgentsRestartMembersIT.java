@@ -13,6 +13,7 @@ import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.OperationView;
 import io.etcdagent.protocol.Phase;
+import io.etcdagent.protocol.RolloutKind;
 import io.etcdagent.protocol.RolloutRequest;
 import io.etcdagent.protocol.RolloutView;
 import io.etcdagent.protocol.client.AgentProblemException;
@@ -84,9 +85,11 @@ final class AgentsRestartMembersIT {
         for (OperationKind kind : List.of(OperationKind.RESTART, OperationKind.STOP, OperationKind.DEFRAGMENT)) {
             assertRefusedBecauseOf(down, () -> agent.submit(kind));
         }
-        assertRefusedBecauseOf(down, () -> agent.startRollout(RolloutRequest.restart("a test", null, null)));
+        assertRefusedBecauseOf(
+                down,
+                () -> agent.startRollout(RolloutRequest.of(RolloutKind.RESTART).withReason("a test")));
         assertEquals(refusals + 4, refusals(agent));
-        RolloutView plan = agent.startRollout(new RolloutRequest(null, null, null, null, null, null, 0, true));
+        RolloutView plan = agent.startRollout(RolloutRequest.defaults().withDryRun(true));
         assertTrue(plan.message().contains("blocked by others-healthy"), plan.message());
         assertEquals(List.of(), observer.stoppedMembers());
         down.runToSuccess(OperationKind.START);

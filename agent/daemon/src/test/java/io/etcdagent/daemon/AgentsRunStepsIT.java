@@ -8,6 +8,7 @@ import io.etcdagent.daemon.testing.SharedClusters;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.RolloutChangeRequest;
+import io.etcdagent.protocol.RolloutKind;
 import io.etcdagent.protocol.RolloutRequest;
 import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.protocol.RolloutView;
@@ -40,8 +41,11 @@ final class AgentsRunStepsIT {
     void aStepThatFailsPausesTheRolloutWithItsMemberUpAndRunsAgainWhenItIsRepaired(
             @TempDir Path directory, OutageObserver observer) throws Exception {
         Path step = Commands.writeScript(agent.hookDirectory().resolve("reseed"), "echo working; exit 4");
-        RolloutRequest request =
-                new RolloutRequest(null, "a test", "reseed", 0.2, List.of(agent.name()), null, 0, false);
+        RolloutRequest request = RolloutRequest.defaults()
+                .withReason("a test")
+                .withHook("reseed")
+                .withSettleSeconds(0.2)
+                .withMembers(List.of(agent.name()));
         RolloutTracker rollout = RolloutTracker.start(agents, agent, request);
 
         RolloutView paused = rollout.await(RolloutState.PAUSED);
@@ -71,7 +75,9 @@ final class AgentsRunStepsIT {
 
         AgentProblemException refused = assertThrows(
                 AgentProblemException.class,
-                () -> agent.startRollout(RolloutRequest.restart("a test", "nosuch", null)));
+                () -> agent.startRollout(RolloutRequest.of(RolloutKind.RESTART)
+                        .withReason("a test")
+                        .withHook("nosuch")));
         assertEquals(409, refused.problem().status());
         assertTrue(
                 refused.problem().detail().contains("hook-runnable"),

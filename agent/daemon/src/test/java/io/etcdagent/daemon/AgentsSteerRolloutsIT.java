@@ -12,6 +12,7 @@ import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.RolloutChangeRequest;
+import io.etcdagent.protocol.RolloutKind;
 import io.etcdagent.protocol.RolloutRequest;
 import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.protocol.RolloutView;
@@ -123,7 +124,8 @@ final class AgentsSteerRolloutsIT {
         points.arm("etcd-stop.after");
         RolloutTracker rollout = RolloutTracker.restart(agents, second, first, second);
         points.awaitReached();
-        RolloutRequest another = RolloutRequest.restart("a test", null, 0.2);
+        RolloutRequest another =
+                RolloutRequest.of(RolloutKind.RESTART).withReason("a test").withSettleSeconds(0.2);
 
         assertRefused(() -> second.startRollout(another), "is running");
         last.client().pauseRollout(change(null));

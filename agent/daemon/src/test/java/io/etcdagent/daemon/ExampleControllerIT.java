@@ -6,6 +6,7 @@ import static org.junit.jupiter.api.Assertions.assertNotEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.protocol.RolloutChangeRequest;
+import io.etcdagent.protocol.RolloutKind;
 import io.etcdagent.protocol.RolloutRequest;
 import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.protocol.RolloutView;
@@ -159,7 +160,7 @@ final class ExampleControllerIT {
                 .findFirst()
                 .map(RolloutView::id)
                 .orElse("");
-        first.get(0).startRollout(RolloutRequest.restart("an operator's", null, null));
+        first.get(0).startRollout(RolloutRequest.of(RolloutKind.RESTART).withReason("an operator's"));
         first.get(0).client().pauseRollout(new RolloutChangeRequest(null, "lunch"));
         Ended refused = end(run("run-2", operator, authority.ca()), "run-2");
         first.get(0).client().abortRollout(new RolloutChangeRequest(null, "the test is over"));

@@ -3,6 +3,7 @@ package io.etcdagent.daemon;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import io.etcdagent.protocol.RolloutKind;
 import io.etcdagent.protocol.RolloutRequest;
 import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.testkit.AgentsSetup;
@@ -36,9 +37,10 @@ final class RepeatedRolloutsIT {
 
     /** A rollout that has nothing to do and ends at once. */
     private static final RolloutRequest OF_OLDER_VERSIONS =
-            new RolloutRequest(null, "a test", null, null, null, "3.0.0", 0, false);
+            RolloutRequest.defaults().withReason("a test").withIfVersionOlderThan("3.0.0");
 
-    private static final RolloutRequest OF_ALL = RolloutRequest.restart("a test", null, 0.0);
+    private static final RolloutRequest OF_ALL =
+            RolloutRequest.of(RolloutKind.RESTART).withReason("a test").withSettleSeconds(0.0);
 
     /** Threads of bounded pools and of the JVM, which come and go. */
     private static final Pattern OF_A_MOMENT = Pattern.compile("ask-|worker-|process reaper|C[12] Compiler");

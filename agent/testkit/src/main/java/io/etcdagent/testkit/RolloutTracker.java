@@ -32,12 +32,18 @@ public final class RolloutTracker {
     public static RolloutTracker restart(TestAgents agents, TestAgent initiator, TestAgent... members)
             throws AgentException {
         List<String> names = Stream.of(members).map(TestAgent::name).toList();
-        return start(agents, initiator, new RolloutRequest(null, "a test", null, 0.2, names, null, 0, false));
+        return start(
+                agents,
+                initiator,
+                RolloutRequest.defaults()
+                        .withReason("a test")
+                        .withSettleSeconds(0.2)
+                        .withMembers(names));
     }
 
     /** The agents in the order in which a rollout would restart their members now. */
     public static List<TestAgent> plannedOrder(TestAgents agents) throws AgentException {
-        RolloutRequest dryRun = new RolloutRequest(null, null, null, null, null, null, 0, true);
+        RolloutRequest dryRun = RolloutRequest.defaults().withDryRun(true);
         return agents.get(0).startRollout(dryRun).members().stream()
                 .map(member -> findAgent(agents, member.name()))
                 .toList();

@@ -20,7 +20,10 @@ final class RolloutPlannerTest {
 
     private List<RolloutMemberView> plan(@Nullable List<String> chosen, @Nullable String olderThan)
             throws RequestRefused {
-        RolloutRequest request = new RolloutRequest(null, null, null, null, chosen, olderThan, 0, true);
+        RolloutRequest request = RolloutRequest.defaults()
+                .withMembers(chosen)
+                .withIfVersionOlderThan(olderThan)
+                .withDryRun(true);
         return RolloutPlanner.members(request, cluster.cluster(), Example.NOW);
     }
 

@@ -220,15 +220,11 @@ class AgentsSimulationTest {
         }
 
         private void declareRollout(List<Host> members, Optional<String> between, double settleSeconds) {
-            RolloutRequest request = new RolloutRequest(
-                    null,
-                    null,
-                    between.orElse(null),
-                    settleSeconds,
-                    members.stream().map(host -> host.name).toList(),
-                    null,
-                    scheduler.random().nextInt(2),
-                    false);
+            RolloutRequest request = RolloutRequest.defaults()
+                    .withHook(between.orElse(null))
+                    .withSettleSeconds(settleSeconds)
+                    .withMembers(members.stream().map(host -> host.name).toList())
+                    .withFailureBudget(scheduler.random().nextInt(2));
             ask("declares a rollout", asked -> asked.rollouts().declare(request, "op", Optional.empty()));
         }
 
