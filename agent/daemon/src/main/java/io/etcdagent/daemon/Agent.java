@@ -50,12 +50,18 @@ import io.etcdagent.daemon.metrics.EventCounters;
 import io.etcdagent.daemon.operation.Dependencies;
 import io.etcdagent.daemon.operation.Journal;
 import io.etcdagent.daemon.operation.LocalNode;
-import io.etcdagent.daemon.operation.MemberData;
 import io.etcdagent.daemon.operation.OperationHistory;
 import io.etcdagent.daemon.operation.Operations;
-import io.etcdagent.daemon.operation.RestoredData;
-import io.etcdagent.daemon.operation.RollbackAcceptance;
+import io.etcdagent.daemon.operation.Procedures;
 import io.etcdagent.daemon.operation.Unlock;
+import io.etcdagent.daemon.operation.maintenance.DefragmentProcedure;
+import io.etcdagent.daemon.operation.maintenance.NospaceProcedure;
+import io.etcdagent.daemon.operation.maintenance.StorageLimits;
+import io.etcdagent.daemon.operation.replace.MemberData;
+import io.etcdagent.daemon.operation.replace.RebuildProcedure;
+import io.etcdagent.daemon.operation.replace.RecoverProcedure;
+import io.etcdagent.daemon.operation.replace.RestoredData;
+import io.etcdagent.daemon.operation.replace.RollbackAcceptance;
 import io.etcdagent.daemon.preflight.HostPreflight;
 import io.etcdagent.daemon.preflight.Preflight;
 import io.etcdagent.daemon.preflight.PreflightMonitor;
@@ -255,22 +261,40 @@ final class Agent implements AutoCloseable {
                 config.endpoint(),
                 this::configured,
                 this::localNode,
-                new Dependencies.Repairs(
-                        cluster,
-                        diagnostics::diagnose,
-                        () -> LocalNode.of(configured(), cluster(), identity.host()),
-                        new MemberData(dataDirectory(), directory, time),
-                        new RestoredData(config.member(), config.backups().directory(), platform.etcdPrograms()),
-                        otherClusters,
-                        rollbacks::highWater,
-                        config.keys().rebuild(),
-                        new Dependencies.Storage(this::quota, this::freeDiskSpace, diskSpace::reported),
-                        config.keys().prefix() + "/space-check"),
+                diagnostics::diagnose,
                 config.verifyTime(),
                 config.stepTime(),
                 time);
+        Supplier<Optional<LocalNode>> configuredNode = () -> LocalNode.of(configured(), cluster(), identity.host());
+        MemberData memberData = new MemberData(dataDirectory(), directory, time);
+        RestoredData restoredData =
+                new RestoredData(config.member(), config.backups().directory(), platform.etcdPrograms());
+        StorageLimits storage = new StorageLimits(this::quota, this::freeDiskSpace, diskSpace::reported);
+        Procedures procedures = new Procedures(
+                dependencies,
+                List.of(
+                        new RecoverProcedure(
+                                dependencies,
+                                cluster,
+                                memberData,
+                                restoredData,
+                                otherClusters,
+                                configuredNode,
+                                config.keys()),
+                        new RebuildProcedure(
+                                dependencies,
+                                restoredData,
+                                otherClusters,
+                                configuredNode,
+                                rollbacks::highWater,
+                                config.keys()),
+                        new DefragmentProcedure(dependencies, storage),
+                        new NospaceProcedure(dependencies, cluster, storage, config.keys())));
         operations = new Operations(
-                dependencies, new OperationHistory(directory.resolve("operations"), time), counters::accepted);
+                dependencies,
+                procedures,
+                new OperationHistory(directory.resolve("operations"), time),
+                counters::accepted);
         rollouts = new Rollouts(
                 new RolloutStore(cluster, shared, config.keys(), CALL),
                 registry,
@@ -334,7 +358,7 @@ final class Agent implements AutoCloseable {
                         cluster,
                         () -> cluster().members()),
                 new DataApi(new DataReader(etcd.throughLocal(), etcd::named)),
-                new RollbackAcceptance(dependencies, rollbacks, rollouts::abortActive)::accept,
+                new RollbackAcceptance(dependencies, otherClusters, rollbacks, rollouts::abortActive)::accept,
                 backups::view,
                 backups::begin,
                 metrics::page);

@@ -41,6 +41,8 @@ class LayersTest {
             "metrics",
             "backup",
             "rollout",
+            "operation.replace",
+            "operation.maintenance",
             "operation",
             "gates",
             "diagnosis",
@@ -94,6 +96,25 @@ class LayersTest {
                     .resideInAnyPackage(above)
                     .check(CLASSES);
         }
+    }
+
+    @Test
+    void operationEngine_dependsOnNoProcedurePackage() {
+        noClasses()
+                .that()
+                .resideInAPackage(packageOf("operation"))
+                .should()
+                .dependOnClassesThat()
+                .resideInAnyPackage(packageOf("operation.replace"), packageOf("operation.maintenance"))
+                .check(CLASSES);
+    }
+
+    @Test
+    void procedurePackages_doNotDependOnEachOther() {
+        slices().matching(DAEMON + ".operation.(*)..")
+                .should()
+                .notDependOnEachOther()
+                .check(CLASSES);
     }
 
     /** S6: no operation starts etcd without the preflight. */
@@ -196,6 +217,6 @@ class LayersTest {
     }
 
     private static String packageOf(String layer) {
-        return DAEMON + "." + layer + "..";
+        return DAEMON + "." + layer;
     }
 }

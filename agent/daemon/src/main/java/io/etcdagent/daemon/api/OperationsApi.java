@@ -65,10 +65,7 @@ public final class OperationsApi implements AgentApi.Operations {
      * itself.
      */
     private void checkGates(OperationRequest request) throws ApiException {
-        boolean hasOwnGates = request.kind() == OperationKind.START
-                || request.kind() == OperationKind.CLEAR_ALARM
-                || request.kind() == OperationKind.REBUILD;
-        if (request.dryRun() || hasOwnGates || operations.wouldJoinRebuiltCluster(request)) {
+        if (request.dryRun() || !operations.hasAdmissionGates(request)) {
             return;
         }
         List<GateView> failedGates;
@@ -114,7 +111,10 @@ public final class OperationsApi implements AgentApi.Operations {
     @Override
     public OperationView cancel(String id, Caller caller) throws ApiException {
         try {
-            operations.cancel(id);
+            // The same request acknowledges a data mismatch, which is only reported after the point of no return.
+            if (!operations.acknowledge(id)) {
+                operations.cancel(id);
+            }
         } catch (RequestRefused e) {
             throw toApiException(e);
         }

@@ -55,6 +55,11 @@ public record Keys(String prefix) {
         return prefix + "/rebuild";
     }
 
+    /** Returns the key that is written and deleted to test whether a member accepts writes. */
+    public String spaceCheck() {
+        return prefix + "/space-check";
+    }
+
     /** The free disk space of a member, as its agent reports it. */
     public String diskSpace(MemberId member) {
         return prefix + "/disk-space/" + member.hex();

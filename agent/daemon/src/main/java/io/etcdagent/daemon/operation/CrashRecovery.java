@@ -1,10 +1,8 @@
 package io.etcdagent.daemon.operation;
 
-import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.coordination.CoordinationException;
 import io.etcdagent.daemon.coordination.DisruptionRecord;
 import io.etcdagent.daemon.coordination.DisruptionRecord.Disruption;
-import io.etcdagent.daemon.etcd.EtcdException;
 import io.etcdagent.daemon.gates.Gate;
 import io.etcdagent.daemon.gates.StartGates;
 import io.etcdagent.daemon.time.Deadline;
@@ -59,8 +57,6 @@ final class CrashRecovery {
      */
     private static final Duration STEP_UNSEEN_FOR = Duration.ofSeconds(30);
 
-    private static final Duration READ_TIMEOUT = Duration.ofSeconds(5);
-
     private static final PendingWork NOT_STARTED = new PendingWork.Unfinished(
             "this agent may have stopped etcd, and could not start it; see: journalctl -u etcd-agent");
 
@@ -70,6 +66,7 @@ final class CrashRecovery {
     private record Left(LocalNode node, Optional<JournalEntry> running, Optional<DisruptionRecord.Standing> record) {}
 
     private final Dependencies deps;
+    private final Procedures procedures;
     private final Pulse pulse;
 
     /** Shared by all passes, because a member may be down for hours and a pass takes seconds. */
@@ -80,8 +77,9 @@ final class CrashRecovery {
 
     private Optional<Deadline> stepUnseenUntil = Optional.empty();
 
-    CrashRecovery(Dependencies deps, Pulse pulse) {
+    CrashRecovery(Dependencies deps, Procedures procedures, Pulse pulse) {
         this.deps = deps;
+        this.procedures = procedures;
         this.pulse = pulse;
         this.timer = new RescueTimerRenewal(deps.unit(), deps.time());
     }
@@ -279,7 +277,7 @@ final class CrashRecovery {
         }
         String words = "recovery " + recovery.operation() + " had changed nothing, and is ";
         try {
-            RecoverOperation.cleanUp(recovery, deps);
+            procedures.getResumable(recovery.kind()).cleanUp(recovery);
             return new PendingWork.Unfinished(words + "cleaned up");
         } catch (CoordinationException | JournalException e) {
             String why = words + "not cleaned up yet: " + e.getMessage();
@@ -299,31 +297,7 @@ final class CrashRecovery {
             timer.begin();
             timer.renew();
         }
-        if (replacement.kind() == OperationKind.REBUILD) {
-            return replacement.startBegan() ? obstacleToRebuild(replacement) : Optional.empty();
-        }
-        deps.repairs().clusters().followRebuiltCluster();
-        // The quorum may be lost for good. Then only a rebuild helps, and it must be accepted.
-        ClusterView cluster = deps.cluster();
-        return cluster.isListStale()
-                ? Optional.of(new PendingWork.NotBack("recovery " + replacement.operation()
-                        + " waits for a quorum; if that is lost for good, see: etcd-agentctl rebuild --dry-run; for its"
-                        + " --backup there is a snapshot from before the recovery: "
-                        + deps.repairs().data().snapshot(replacement.operation())))
-                : RecoverOperation.suspension(replacement, deps, cluster);
-    }
-
-    /** The new data may be damaged, so that etcd never serves it. Then only another rebuild helps. */
-    private Optional<PendingWork> obstacleToRebuild(JournalEntry rebuild) {
-        try {
-            deps.localMember().linearizableRead(READ_TIMEOUT);
-            return Optional.empty();
-        } catch (EtcdException e) {
-            return Optional.of(new PendingWork.NotBack("rebuild " + rebuild.operation()
-                    + " waits until etcd serves the new data: " + e.getMessage()
-                    + "; see why it does not: etcd-agentctl diagnose; to use other data: etcd-agentctl rebuild"
-                    + " --backup FILE"));
-        }
+        return procedures.getResumable(replacement.kind()).resumeBlocker(replacement);
     }
 
     // ---- an operator's step ----

@@ -9,7 +9,7 @@ import io.etcdagent.daemon.unit.UnitException;
 import java.util.function.Supplier;
 
 /** The only way in which operations start etcd: after the preflight. {@code LayersTest} holds that. */
-record EtcdStarter(EtcdUnit unit, Supplier<PreflightReport> preflight, Journal journal) {
+public record EtcdStarter(EtcdUnit unit, Supplier<PreflightReport> preflight, Journal journal) {
 
     /**
      * Asks systemd to start etcd, and returns at once.
@@ -17,7 +17,7 @@ record EtcdStarter(EtcdUnit unit, Supplier<PreflightReport> preflight, Journal j
      * @throws HarmfulStartException if etcd is not running and must not be started
      * @throws UnitException if systemd refused, or the preflight itself failed; a later attempt may succeed
      */
-    void start() throws UnitException, HarmfulStartException {
+    public void start() throws UnitException, HarmfulStartException {
         PreflightReport report = check();
         // The start of an active unit starts nothing. It cancels a stop that systemd has not carried out yet.
         if (!report.startBlockers().isEmpty() && !unit.state().isActive()) {
@@ -31,7 +31,7 @@ record EtcdStarter(EtcdUnit unit, Supplier<PreflightReport> preflight, Journal j
     }
 
     /** Like {@link #start}, for a caller that treats every start that did not happen alike. */
-    void startOrFail() throws UnitException {
+    public void startOrFail() throws UnitException {
         try {
             start();
         } catch (HarmfulStartException e) {

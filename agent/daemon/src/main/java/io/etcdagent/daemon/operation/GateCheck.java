@@ -7,22 +7,13 @@ import io.etcdagent.daemon.coordination.DisruptionRecord;
 import io.etcdagent.daemon.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.daemon.coordination.RestartLock;
 import io.etcdagent.daemon.etcd.MemberId;
-import io.etcdagent.daemon.etcd.MemberStatus;
-import io.etcdagent.daemon.gates.DiskSpaceGate;
 import io.etcdagent.daemon.gates.Gate;
 import io.etcdagent.daemon.gates.NextStartGate;
-import io.etcdagent.daemon.gates.NospaceGates;
 import io.etcdagent.daemon.gates.PeerTlsGate;
-import io.etcdagent.daemon.gates.RebuildGates;
-import io.etcdagent.daemon.gates.RecoverGates;
-import io.etcdagent.daemon.gates.RecoverGates.FailureCause;
 import io.etcdagent.daemon.gates.StartGates;
 import io.etcdagent.daemon.gates.StopGates;
 import io.etcdagent.daemon.gates.StopGates.LockState;
 import io.etcdagent.daemon.gates.StopGates.RecordState;
-import io.etcdagent.daemon.unit.UnitException;
-import io.etcdagent.protocol.DiagnosisReport;
-import io.etcdagent.protocol.DiagnosisReport.FindingView;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.OperationKind;
@@ -39,7 +30,7 @@ import java.util.function.Predicate;
  * Collects the current state that the gates before an operation depend on, and checks the gates: for dry runs, for
  * rollouts, and for operations before each critical step. Also refuses requests that can never be carried out.
  */
-public record GateCheck(Dependencies deps) {
+public final class GateCheck implements OperationGates {
 
     /** The lock must stay valid for at least its time to live divided by this, which is 5 of 30 seconds. */
     private static final int LOCK_NEEDED_PART = 6;
@@ -47,14 +38,36 @@ public record GateCheck(Dependencies deps) {
     /** Lock and record are not read without a quorum, because an operator would only have to wait for the failure. */
     private static final String NO_QUORUM = "no member can read through a quorum";
 
+    /** A gate that is evaluated in addition to the stop gates. */
+    @FunctionalInterface
+    public interface ExtraGate {
+        GateView check(ClusterView cluster, Set<GateId> overrides);
+    }
+
+    private final Dependencies deps;
+    private final List<ExtraGate> extraGates;
+
+    GateCheck(Dependencies deps) {
+        this(deps, List.of());
+    }
+
+    private GateCheck(Dependencies deps, List<ExtraGate> extraGates) {
+        this.deps = deps;
+        this.extraGates = extraGates;
+    }
+
+    /** Returns the stop gates followed by the given gate. */
+    public OperationGates withExtraGate(ExtraGate gate) {
+        return new GateCheck(deps, List.of(gate));
+    }
+
     // ---- whether it can ever be done ----
 
     /** Refuses what is never possible, regardless of what the node is doing. May call systemd, which can take long. */
-    void refuseIfImpossible(OperationRequest request) throws RequestRefused {
+    void refuseIfImpossible(OperationRequest request, Set<GateId> overridable) throws RequestRefused {
         OperationKind kind = request.kind();
 
-        List<String> soft =
-                overridable(kind).stream().map(GateId::wireName).sorted().toList();
+        List<String> soft = overridable.stream().map(GateId::wireName).sorted().toList();
         for (String name : overrideNames(request)) {
             if (!soft.contains(name)) {
                 throw unsupported("the gate " + name + " cannot be overridden for the operation " + kind.wireName()
@@ -78,7 +91,7 @@ public record GateCheck(Dependencies deps) {
     }
 
     /** The soft gates that the request overrides. */
-    static Set<GateId> overrides(OperationRequest request) {
+    public static Set<GateId> overrides(OperationRequest request) {
         return GateId.findAll(overrideNames(request));
     }
 
@@ -86,22 +99,11 @@ public record GateCheck(Dependencies deps) {
         return Objects.requireNonNullElse(request.overrides(), List.of());
     }
 
-    /** The names of the gates before and after the operation that can be overridden. */
-    private static Set<GateId> overridable(OperationKind kind) {
-        Set<GateId> before = switch (kind) {
-            case RESTART, STOP, REBOOT_LOCK, DEFRAGMENT -> Gate.overridable(StopGates.GATES);
-            case RECOVER -> Gate.overridable(RecoverGates.GATES);
-            case REBUILD -> Gate.overridable(RebuildGates.GATES);
-            case START, CLEAR_ALARM -> Set.of();
-        };
-        Set<GateId> soft = new TreeSet<>(before);
-        if (kind == OperationKind.DEFRAGMENT) {
-            soft.add(GateId.DISK_SPACE);
-        }
-        if (kind != OperationKind.STOP && kind != OperationKind.CLEAR_ALARM) {
-            soft.addAll(StartGates.overridable());
-        }
-        return soft;
+    /** Returns the given names and those of the start gates that can be overridden. */
+    public static Set<GateId> overridableWithStartGates(Set<GateId> names) {
+        Set<GateId> overridable = new TreeSet<>(names);
+        overridable.addAll(StartGates.overridable());
+        return overridable;
     }
 
     // ---- whether it can be done now ----
@@ -111,8 +113,8 @@ public record GateCheck(Dependencies deps) {
         return dryRun(OperationRequest.of(OperationKind.RESTART));
     }
 
-    /** Checks the gates that an operation would have to pass now, without taking the lock. */
-    List<GateView> dryRun(OperationRequest request) {
+    @Override
+    public List<GateView> dryRun(OperationRequest request) {
         return withNextStart(request, withoutLock(request));
     }
 
@@ -129,50 +131,24 @@ public record GateCheck(Dependencies deps) {
     }
 
     /** The gates that fail now, to refuse a request before it becomes an operation. That checks next-start itself. */
-    List<GateView> failing(OperationRequest request) {
+    @Override
+    public List<GateView> failing(OperationRequest request) {
         List<GateView> failed = Gate.failed(withoutLock(request));
         return failed.isEmpty() ? failed : Gate.failed(withNextStart(request, failed));
     }
 
     private List<GateView> withoutLock(OperationRequest request) {
         HealthObservation seen = deps.freshLook().get();
-        LockState lockState;
-        RecordState recordState;
-        if (seen.cluster().servingVoters().isEmpty()) {
-            lockState = new LockState.Unknown(NO_QUORUM);
-            recordState = new RecordState.Unknown(NO_QUORUM);
-        } else {
-            // A recovery takes over an existing record of its own member, so that record does not block it.
-            Optional<String> own = request.kind() == OperationKind.RECOVER
-                    ? LocalNode.memberId(deps.configured().get(), seen.cluster())
-                            .map(MemberId::hex)
-                    : Optional.empty();
-            lockState = lockFromOutside();
-            recordState = record(found -> own.equals(Optional.of(found.memberId())));
-        }
-        return request.kind() == OperationKind.RECOVER
-                ? recoverGates(request, seen, lockState, recordState, cause(seen))
-                : stopGates(request, seen, lockState, recordState, Optional.empty());
+        LockState lockState = lockState(seen.cluster());
+        RecordState recordState = recordState(seen.cluster(), disruption -> false);
+        return stopGates(request, seen, lockState, recordState, Optional.empty());
     }
 
-    /**
-     * Checks the gates for an operation that holds the lock.
-     *
-     * @param recordWritten whether the operation has written its disruption record, so that there must be one
-     */
-    List<GateView> underLock(OperationRun run, RestartLock.Claim claim, boolean recordWritten) {
-        boolean recovers = run.request().kind() == OperationKind.RECOVER;
+    @Override
+    public List<GateView> underLock(OperationRun run, RestartLock.Claim claim, boolean recordWritten) {
         HealthObservation seen = deps.freshLook().get();
-        LockState lockState =
-                new LockState.Held(claim.trustedFor(), deps.lock().timeToLive().dividedBy(LOCK_NEEDED_PART));
-        RecordState recordState = record(disruption -> disruption.operation().equals(run.id())
-                || (recovers && run.node().owns(disruption)));
-        if (recordWritten) {
-            recordState = recordState.expectWrittenBy(run.id());
-        }
-        if (recovers) {
-            return recoverGates(run.request(), seen, lockState, recordState, run.failureCause(() -> cause(seen)));
-        }
+        LockState lockState = heldLockState(claim);
+        RecordState recordState = recordStateUnderLock(run, recordWritten, disruption -> false);
         List<GateView> gates = stopGates(
                 run.request(),
                 seen,
@@ -180,30 +156,6 @@ public record GateCheck(Dependencies deps) {
                 recordState,
                 Optional.of(run.node().member()));
         return recordWritten ? gates : withNextStart(run.request(), gates);
-    }
-
-    /**
-     * Checks the gates for a recovery into a rebuilt cluster, before the agent belongs to it. Its lock and its record
-     * are checked afterwards.
-     */
-    List<GateView> beforeJoining(OperationRequest request, ClusterView rebuilt, FailureCause cause) {
-        HealthObservation local = deps.freshLook().get();
-        HealthObservation observation =
-                new HealthObservation(rebuilt, local.unit(), local.unitFailure(), local.observedAt());
-        if (local.unit().filter(unit -> !unit.isDown()).isPresent()) {
-            return List.of(RecoverGates.failStillInOldCluster(
-                    deps.unit().manualCommands().unit()));
-        }
-        return recoverGates(request, observation, new LockState.Free(), new RecordState.None(), cause);
-    }
-
-    /** Checks the gates for an operation that clears NOSPACE. */
-    List<GateView> beforeClearingNospace(ClusterView cluster) {
-        boolean readable = !cluster.servingVoters().isEmpty();
-        return NospaceGates.check(new NospaceGates.NospaceContext(
-                cluster,
-                readable ? lockQueue() : Optional.empty(),
-                readable ? record(disruption -> false) : new RecordState.Unknown(NO_QUORUM)));
     }
 
     private List<GateView> stopGates(
@@ -225,46 +177,40 @@ public record GateCheck(Dependencies deps) {
                 overrides(request)));
         if (request.kind() == OperationKind.RESTART || request.kind() == OperationKind.REBOOT_LOCK) {
             gates.add(PeerTlsGate.check(seen.cluster(), deps.unit().name()));
-        } else if (request.kind() == OperationKind.DEFRAGMENT) {
-            gates.add(DiskSpaceGate.checkLocalMember(
-                    seen.cluster(), deps.repairs().storage().localFree().get(), overrides(request)));
         }
+        extraGates.forEach(gate -> gates.add(gate.check(seen.cluster(), overrides(request))));
         return gates;
     }
 
-    private List<GateView> recoverGates(
-            OperationRequest request,
-            HealthObservation seen,
-            LockState lockState,
-            RecordState recordState,
-            FailureCause cause) {
-        String dead = LocalNode.memberId(deps.configured().get(), seen.cluster())
-                .map(MemberId::hex)
-                .orElse("unknown");
-        long largestBackend =
-                seen.cluster().statuses().mapToLong(MemberStatus::dbSize).max().orElse(0);
-        List<GateView> gates = new ArrayList<>(Gate.check(
-                RecoverGates.GATES,
-                new RecoverGates.RecoverContext(
-                        seen,
-                        lockState,
-                        recordState,
-                        deps.configured().get(),
-                        joinObstacle(),
-                        deps.repairs().data().state(dead, largestBackend),
-                        cause,
-                        deps.unit().manualCommands()),
-                overrides(request)));
-        gates.add(NextStartGate.checkReplacement(deps.preflight().get(), OperationKind.RECOVER));
-        return gates;
+    // ---- the lock and the disruption record ----
+
+    /** Returns the state of the restart lock for a caller that does not hold it. */
+    public LockState lockState(ClusterView cluster) {
+        return cluster.servingVoters().isEmpty() ? new LockState.Unknown(NO_QUORUM) : lockFromOutside();
     }
 
-    private Optional<String> joinObstacle() {
-        try {
-            return deps.unit().joinSettings().blocker();
-        } catch (UnitException e) {
-            return Optional.of("its unit could not be checked: " + e.getMessage());
-        }
+    /** Returns the state of the restart lock for its holder. */
+    public LockState heldLockState(RestartLock.Claim claim) {
+        return new LockState.Held(claim.trustedFor(), deps.lock().timeToLive().dividedBy(LOCK_NEEDED_PART));
+    }
+
+    /**
+     * Returns the state of the disruption record for a caller that does not hold the lock.
+     *
+     * @param reusable matches a record that does not block the caller
+     */
+    public RecordState recordState(ClusterView cluster, Predicate<Disruption> reusable) {
+        return cluster.servingVoters().isEmpty() ? new RecordState.Unknown(NO_QUORUM) : record(reusable);
+    }
+
+    /**
+     * Returns the state of the disruption record for an operation that holds the lock.
+     *
+     * @param reusable matches a record of another operation that does not block this one
+     */
+    public RecordState recordStateUnderLock(OperationRun run, boolean recordWritten, Predicate<Disruption> reusable) {
+        RecordState state = record(disruption -> disruption.operation().equals(run.id()) || reusable.test(disruption));
+        return recordWritten ? state.expectWrittenBy(run.id()) : state;
     }
 
     private LockState lockFromOutside() {
@@ -277,16 +223,6 @@ public record GateCheck(Dependencies deps) {
                     .orElseGet(LockState.Free::new);
         } catch (CoordinationException e) {
             return new LockState.Unknown(e.getMessage());
-        }
-    }
-
-    private Optional<List<String>> lockQueue() {
-        try {
-            return Optional.of(deps.lock().queue().places().stream()
-                    .map(deps.lock()::describe)
-                    .toList());
-        } catch (CoordinationException e) {
-            return Optional.empty();
         }
     }
 
@@ -307,29 +243,5 @@ public record GateCheck(Dependencies deps) {
         } catch (CoordinationException e) {
             return new RecordState.Unknown(e.getMessage());
         }
-    }
-
-    private FailureCause cause(HealthObservation seen) {
-        RebuiltCluster rebuilt = new RebuiltCluster(deps, seen.cluster());
-        return rebuilt.excludesLocalNode()
-                ? rebuilt.cause()
-                : causeBy(deps.repairs().diagnosis().apply(seen));
-    }
-
-    /** What a diagnosis means for the replacement of the member: its first finding counts. */
-    private static FailureCause causeBy(DiagnosisReport diagnosis) {
-        return diagnosis.findings().stream()
-                .findFirst()
-                .map(GateCheck::causeBy)
-                .orElseGet(() -> new FailureCause.Unknown(diagnosis.summary() + " Its log shows no known error."));
-    }
-
-    private static FailureCause causeBy(FindingView finding) {
-        String steps = String.join("; ", finding.nextSteps());
-        return switch (finding.recovery()) {
-            case RECOMMENDED -> new FailureCause.RepairedByRecovery(finding.id(), finding.diagnosis());
-            case OPERATOR_DECISION -> new FailureCause.OperatorDecision(finding.id(), finding.diagnosis(), steps);
-            case NOT_RECOMMENDED -> new FailureCause.NotRepairedByRecovery(finding.id(), finding.diagnosis(), steps);
-        };
     }
 }

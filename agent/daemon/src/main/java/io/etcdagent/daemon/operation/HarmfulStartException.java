@@ -4,7 +4,7 @@ import io.etcdagent.protocol.GateView;
 import java.util.Objects;
 
 /** etcd was not started, because its start would harm the cluster or its data (S6). Retrying does not help. */
-final class HarmfulStartException extends Exception {
+public final class HarmfulStartException extends Exception {
 
     private static final long serialVersionUID = 1;
 

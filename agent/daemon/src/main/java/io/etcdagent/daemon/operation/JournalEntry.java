@@ -129,7 +129,7 @@ public record JournalEntry(
         return with(baseline, heldDown, true);
     }
 
-    JournalEntry replacing(ReplacementPlan plan) {
+    public JournalEntry replacing(ReplacementPlan plan) {
         return with(state, phase, invocationBefore, plan, null);
     }
 
@@ -142,7 +142,7 @@ public record JournalEntry(
     }
 
     /** The entry to write if this operation ends without having changed anything. */
-    JournalEntry undone(OperationState end) {
+    public JournalEntry undone(OperationState end) {
         return earlier == null ? ended(end) : earlier;
     }
 
@@ -160,7 +160,7 @@ public record JournalEntry(
     }
 
     /** Whether this operation may have stopped etcd. */
-    boolean mayHaveStopped() {
+    public boolean mayHaveStopped() {
         return running() && kind.mayHaveStoppedEtcd(phase);
     }
 
@@ -170,7 +170,7 @@ public record JournalEntry(
     }
 
     /** Whether it is starting etcd, or has started it. */
-    boolean startBegan() {
+    public boolean startBegan() {
         return kind.startBegan(phase);
     }
 
@@ -190,7 +190,7 @@ public record JournalEntry(
     }
 
     /** Whether a recovery or a rebuild is past its point of no return. */
-    boolean replacesMember() {
+    public boolean replacesMember() {
         return running() && kind.replacesMember(phase);
     }
 

@@ -42,7 +42,7 @@ public record LocalNode(ClusterId cluster, MemberId member, String memberName, S
     }
 
     /** The ID of the configured member, or the ID that it had before it was removed from the member list. */
-    static Optional<MemberId> memberId(Optional<ConfiguredMember> configured, ClusterView cluster) {
+    public static Optional<MemberId> memberId(Optional<ConfiguredMember> configured, ClusterView cluster) {
         return configured.flatMap(member -> cluster.members().flatMap(list -> memberId(member, list)));
     }
 
@@ -66,7 +66,7 @@ public record LocalNode(ClusterId cluster, MemberId member, String memberName, S
         return by + " on " + host;
     }
 
-    boolean owns(Disruption disruption) {
+    public boolean owns(Disruption disruption) {
         return disruption.memberId().equals(member.hex())
                 && disruption.clusterId().equals(cluster.hex());
     }

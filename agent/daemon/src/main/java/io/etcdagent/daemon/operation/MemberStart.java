@@ -25,7 +25,7 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /** Starts etcd, as often as necessary, and waits until every start gate is open. */
-final class MemberStart {
+public final class MemberStart {
 
     private static final Logger log = LoggerFactory.getLogger(MemberStart.class);
 
@@ -101,7 +101,7 @@ final class MemberStart {
         this.pause = deps.time().signal();
     }
 
-    static MemberStart of(OperationRun run) {
+    public static MemberStart of(OperationRun run) {
         JournalEntry entry = run.entry();
         return new MemberStart(
                 run.deps(),
@@ -189,7 +189,7 @@ final class MemberStart {
 
     /** The diagnosis of a member that is not back, or else the gates that it fails, in full sentences. */
     private static String cause(Dependencies deps, List<GateView> failed) {
-        return deps.repairs().diagnosis().apply(deps.freshLook().get()).findings().stream()
+        return deps.diagnosis().apply(deps.freshLook().get()).findings().stream()
                 .findFirst()
                 .map(finding -> "Diagnosis " + finding.id() + ": " + finding.diagnosis()
                         + (finding.evidence() == null ? "" : " etcd logged: " + finding.evidence() + ".")
@@ -216,7 +216,7 @@ final class MemberStart {
      * Starts etcd unless it is known to be running: an extra start does no harm, but a missing one leaves the member
      * down. A failure is reported, and the start is tried again later.
      */
-    void startUnlessRunning() {
+    public void startUnlessRunning() {
         if (nextStart.filter(due -> !due.passed()).isPresent()) {
             return;
         }
@@ -248,7 +248,7 @@ final class MemberStart {
     }
 
     /** Keeps etcd running. Must be called repeatedly until the member is back. */
-    void keepStarted() {
+    public void keepStarted() {
         startUnlessRunning();
         if (harm.isPresent()) {
             timer.undo();
@@ -265,7 +265,7 @@ final class MemberStart {
      *
      * @return the gates that were closed at the last look; empty when the member is back
      */
-    List<GateView> awaitBack(Deadline deadline) throws InterruptedException {
+    public List<GateView> awaitBack(Deadline deadline) throws InterruptedException {
         return await(deadline, this::keepStarted, observation -> false);
     }
 
@@ -273,7 +273,7 @@ final class MemberStart {
      * Like {@link #awaitBack}, but for a member that was never stopped: starts etcd only if it has crashed, as it does when
      * a defragmentation fills the disk. If it is merely inactive, an operator has stopped it.
      */
-    List<GateView> awaitHealthy(Deadline deadline) throws InterruptedException {
+    public List<GateView> awaitHealthy(Deadline deadline) throws InterruptedException {
         return await(
                 deadline,
                 () -> {

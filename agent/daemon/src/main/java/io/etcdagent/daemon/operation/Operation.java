@@ -7,27 +7,36 @@ import io.etcdagent.protocol.Phase;
 import java.util.List;
 
 /** An operation on this node's member. It runs from beginning to end on the thread of {@link Operations}. */
-abstract class Operation {
+public abstract class Operation {
 
-    final OperationRun run;
-    final Dependencies deps;
+    protected final OperationRun run;
+    protected final Dependencies deps;
 
-    Operation(OperationRun run) {
+    protected Operation(OperationRun run) {
         this.run = run;
         this.deps = run.deps();
     }
 
     /** Carries out the whole procedure. When it returns, the operation no longer holds the restart lock. */
-    abstract OperationResult run() throws InterruptedException;
+    protected abstract OperationResult run() throws InterruptedException;
 
     /** Checks the gates that the operation would have to pass, and changes nothing. */
-    OperationResult dryRun() {
+    protected OperationResult dryRun() {
         run.events().enter(Phase.CHECK, "checking the gates for a dry run");
         return endOfDryRun(deps.gates().dryRun(run.request()));
     }
 
+    /**
+     * Acknowledges the problem that the operation is waiting on, so that it can continue. May be called from any thread.
+     *
+     * @return false if the operation is not waiting for an acknowledgement
+     */
+    protected boolean acknowledge() {
+        return false;
+    }
+
     /** The result of a dry run, with all gates, including the open ones. */
-    final OperationResult endOfDryRun(List<GateView> gates) {
+    protected final OperationResult endOfDryRun(List<GateView> gates) {
         List<GateView> closed = Gate.failed(gates);
         return closed.isEmpty()
                 ? OperationResult.of(OperationState.SUCCEEDED, "dry run: all gates are open; " + run.nothingDone())

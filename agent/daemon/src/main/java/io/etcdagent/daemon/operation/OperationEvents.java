@@ -126,11 +126,11 @@ public final class OperationEvents implements MemberStart.Listener {
     }
 
     /** Gives a sign of life without an event. */
-    void stillRunning() {
+    public void stillRunning() {
         pulse.beat();
     }
 
-    void enter(Phase phase, String message) {
+    public void enter(Phase phase, String message) {
         progress(phase, message, List.of());
     }
 

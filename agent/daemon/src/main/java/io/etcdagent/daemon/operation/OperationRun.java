@@ -7,7 +7,6 @@ import io.etcdagent.daemon.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.daemon.coordination.RestartLock;
 import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.etcd.MemberId;
-import io.etcdagent.daemon.gates.RecoverGates.FailureCause;
 import io.etcdagent.daemon.time.Poller;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.daemon.unit.UnitException;
@@ -24,7 +23,7 @@ import java.util.Optional;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.atomic.AtomicReference;
-import java.util.function.Supplier;
+import java.util.function.UnaryOperator;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -32,9 +31,9 @@ import org.slf4j.LoggerFactory;
  * One running operation. Its progress is kept in three places: in the journal on this disk, in the disruption record in
  * etcd if there is one, and in the events for its followers.
  *
- * <p>Used only by the operations' thread, except for {@link #cancel} and {@link #acknowledge}.
+ * <p>Used only by the operations' thread, except for {@link #cancel}.
  */
-final class OperationRun {
+public final class OperationRun {
 
     private static final Logger log = LoggerFactory.getLogger(OperationRun.class);
 
@@ -48,12 +47,12 @@ final class OperationRun {
     }
 
     /** A call that may take long and has its own deadline. */
-    interface Call<X extends Exception> {
+    public interface Call<X extends Exception> {
         void run() throws X;
     }
 
     /** Removes what an operation has set up. */
-    interface CleanUp {
+    public interface CleanUp {
         void run() throws UnitException, CoordinationException;
     }
 
@@ -65,8 +64,6 @@ final class OperationRun {
     private final AtomicReference<Stage> stage;
     private final Time.Signal cancelled;
     private volatile Runnable whenCancelled = () -> {};
-    private volatile boolean asksForAcknowledgement;
-    private volatile boolean acknowledged;
 
     private LocalNode node;
     private JournalEntry entry;
@@ -84,8 +81,6 @@ final class OperationRun {
 
     /** Whether this operation has tried to write a record of its own. */
     private boolean recordTried;
-
-    private Optional<FailureCause> failureCause = Optional.empty();
 
     /**
      * Does nothing yet.
@@ -120,15 +115,15 @@ final class OperationRun {
     }
 
     /** The current time in whole seconds, for messages and for file names. */
-    static Instant seconds(Time time) {
+    public static Instant seconds(Time time) {
         return time.now().truncatedTo(ChronoUnit.SECONDS);
     }
 
-    String id() {
+    public String id() {
         return entry.operation();
     }
 
-    OperationRequest request() {
+    public OperationRequest request() {
         return request;
     }
 
@@ -137,32 +132,37 @@ final class OperationRun {
     }
 
     /** The phrase for an operation that ends before its point of no return. */
-    String nothingDone() {
+    public String nothingDone() {
         return request.kind().nothingDone();
     }
 
-    Dependencies deps() {
+    public Dependencies deps() {
         return deps;
     }
 
-    LocalNode node() {
+    public LocalNode node() {
         return node;
     }
 
-    OperationEvents events() {
+    public OperationEvents events() {
         return events;
     }
 
-    void say(String message) {
+    public void say(String message) {
         events.say(message);
     }
 
-    RescueTimerRenewal timerRenewal() {
+    public RescueTimerRenewal timerRenewal() {
         return timerRenewal;
     }
 
-    JournalEntry entry() {
+    public JournalEntry entry() {
         return entry;
+    }
+
+    /** Changes the checkpoint in memory. The change is saved with the next phase. */
+    public void updateCheckpoint(UnaryOperator<JournalEntry> change) {
+        entry = change.apply(entry);
     }
 
     // ---- cancelled or committed ----
@@ -188,34 +188,16 @@ final class OperationRun {
     }
 
     /** Passes the point of no return, unless the operation was cancelled before. */
-    void commit() throws OperationAbortedException {
+    public void commit() throws OperationAbortedException {
         if (!stage.compareAndSet(Stage.CANCELLABLE, Stage.COMMITTED) && isCancelled()) {
             throw OperationAbortedException.canceled();
         }
     }
 
-    /** Asks for a person to judge a problem, and returns whether somebody has acknowledged it already. */
-    boolean askForAcknowledgement() {
-        asksForAcknowledgement = true;
-        return acknowledged;
-    }
-
-    /**
-     * Acknowledges the problem on an operator's request, so that the operation can continue; false if there is none.
-     * May be called from any thread.
-     */
-    boolean acknowledge() {
-        if (!asksForAcknowledgement) {
-            return false;
-        }
-        acknowledged = true;
-        return true;
-    }
-
     // ---- waiting ----
 
     /** Waits before the next look; returns at once if the operation is cancelled. */
-    void pause(Duration duration) throws InterruptedException {
+    public void pause(Duration duration) throws InterruptedException {
         events.stillRunning();
         cancelled.await(duration);
     }
@@ -231,7 +213,7 @@ final class OperationRun {
      *
      * @param what the thread's name
      */
-    <X extends Exception> void call(String what, Call<X> call) throws X, InterruptedException {
+    public <X extends Exception> void call(String what, Call<X> call) throws X, InterruptedException {
         Time.Signal over = deps.time().signal();
         FutureTask<Void> task =
                 new FutureTask<>(() -> {
@@ -265,7 +247,7 @@ final class OperationRun {
     // ---- phases ----
 
     /** Begins a phase before the point of no return. If the journal cannot be written, the operation ends. */
-    void begin(Phase phase, String message) throws OperationAbortedException {
+    public void begin(Phase phase, String message) throws OperationAbortedException {
         if (isCancelled()) {
             throw OperationAbortedException.canceled();
         }
@@ -294,7 +276,7 @@ final class OperationRun {
     }
 
     /** Begins a phase after the point of no return, even if the journal cannot be written. */
-    void goOn(Phase phase, String message) {
+    public void goOn(Phase phase, String message) {
         entry = entry.at(phase);
         deps.journal().writeIfPossible(entry);
         advanceRecord(phase);
@@ -305,7 +287,7 @@ final class OperationRun {
      * Begins a phase after the point of no return, but only once it is in the journal: without that, a restarted agent
      * would do the wrong thing.
      */
-    void goOnOnceWritten(Phase phase, String message) throws JournalException {
+    public void goOnOnceWritten(Phase phase, String message) throws JournalException {
         deps.journal().write(entry.at(phase));
         entry = entry.at(phase);
         advanceRecord(phase);
@@ -325,7 +307,7 @@ final class OperationRun {
     }
 
     /** Remembers which run of etcd is to be stopped; saved with the next phase. */
-    void rememberInvocation() throws OperationAbortedException {
+    public void rememberInvocation() throws OperationAbortedException {
         entry = entry.before(unitState().invocationId());
     }
 
@@ -398,7 +380,7 @@ final class OperationRun {
      * Finds the record of this member and continues under it. A record of another operation stays as it is until
      * {@link #takeOverRecord}, so that it is not lost if this operation ends before that.
      */
-    Optional<Disruption> findRecord() throws CoordinationException {
+    public Optional<Disruption> findRecord() throws CoordinationException {
         record = deps.record()
                 .read()
                 .filter(standing ->
@@ -406,7 +388,7 @@ final class OperationRun {
         return record.map(DisruptionRecord.Standing::disruption);
     }
 
-    void takeOverRecord() throws CoordinationException {
+    public void takeOverRecord() throws CoordinationException {
         if (record.isPresent() && ownRecord().isEmpty()) {
             record = Optional.of(deps.record().takeOver(record.get(), disruption()));
         }
@@ -416,7 +398,7 @@ final class OperationRun {
      * Notes that this node has another member from now on. Updates the record, so that the other agents see who is
      * joining. If that fails, the record still names this operation.
      */
-    void becomes(MemberId newMember) {
+    public void becomes(MemberId newMember) {
         setMember(newMember);
         try {
             if (record.isPresent()) {
@@ -427,11 +409,11 @@ final class OperationRun {
         }
     }
 
-    void setMember(MemberId newMember) {
+    public void setMember(MemberId newMember) {
         setMember(node.cluster(), newMember);
     }
 
-    void setMember(ClusterId newCluster, MemberId newMember) {
+    public void setMember(ClusterId newCluster, MemberId newMember) {
         node = new LocalNode(newCluster, newMember, node.memberName(), node.host());
     }
 
@@ -439,7 +421,7 @@ final class OperationRun {
      * Removes the record of this operation, even if the answer to the write was lost. A start removes any record of
      * this member.
      */
-    void removeRecord() throws CoordinationException {
+    public void removeRecord() throws CoordinationException {
         Optional<DisruptionRecord.Standing> ours = ownRecord();
         if (ours.isEmpty()) {
             ours = deps.record().read().filter(this::isOurs);
@@ -453,7 +435,7 @@ final class OperationRun {
      * Whether the member was down when this operation began, or an explicit stop kept it down according to the journal
      * or to the record. Then neither an undo nor the rescue timer may start it.
      */
-    boolean wasKeptDown() {
+    public boolean wasKeptDown() {
         return entry.baselineOrNone().unitDown()
                 || earlier.filter(JournalEntry::keepsDown).isPresent()
                 || record.map(DisruptionRecord.Standing::disruption)
@@ -470,25 +452,6 @@ final class OperationRun {
                 || (request.kind() == OperationKind.START && node.owns(standing.disruption()));
     }
 
-    // ---- a recovery's plan ----
-
-    /** Why the member is dead. It is diagnosed only once, because stopping etcd would change the diagnosis. */
-    FailureCause failureCause(Supplier<FailureCause> find) {
-        FailureCause found = failureCause.orElseGet(find);
-        failureCause = Optional.of(found);
-        return found;
-    }
-
-    /** Remembers how the member is replaced; saved with the next phase. */
-    void setPlan(ReplacementPlan plan) {
-        entry = entry.replacing(plan);
-    }
-
-    ReplacementPlan plan() {
-        return Optional.ofNullable(entry.replacement())
-                .orElseThrow(() -> new IllegalStateException("no plan for a replacement was written down"));
-    }
-
     // ---- the end ----
 
     /**
@@ -496,7 +459,7 @@ final class OperationRun {
      * Must be called before {@link SafeStop#leaveQueue}, or the next operation in the queue finds the record of one
      * that has ended.
      */
-    OperationResult undo(OperationAbortedException reason) {
+    public OperationResult undo(OperationAbortedException reason) {
         timerRenewal.undo();
         OperationResult result = reason.toResult(request.kind());
         if (recordTried) {
@@ -515,29 +478,13 @@ final class OperationRun {
         return result;
     }
 
-    /** Like {@link #undo}, for a replacement: starts etcd again if it was running before. */
-    OperationResult undoReplacement(OperationAbortedException reason) {
-        if (entry.mayHaveStopped() && !wasKeptDown()) {
-            try {
-                deps.starter().start();
-            } catch (HarmfulStartException e) {
-                say("etcd was not started again. " + e.getMessage());
-            } catch (UnitException e) {
-                // systemd may still stop it. Crash recovery undoes the rest once a start is accepted.
-                return reason.toResult(request.kind())
-                        .withPendingCleanup("etcd could not be started again yet: " + e.getMessage());
-            }
-        }
-        return undo(reason);
-    }
-
     /**
      * Ends the operation once its member is healthy, and removes what it has set up. The journal says that it has ended
      * only when everything is removed; else {@link CrashRecovery} does the rest.
      *
      * @param result how it ends if all can be removed
      */
-    OperationResult finish(String message, CleanUp cleanUp, OperationResult result) {
+    public OperationResult finish(String message, CleanUp cleanUp, OperationResult result) {
         entry = entry.at(Phase.CLEANUP);
         deps.journal().writeIfPossible(entry);
         // The record is not updated, because it is removed now.

@@ -1,8 +1,5 @@
 package io.etcdagent.daemon.operation;
 
-import io.etcdagent.daemon.etcd.ClusterId;
-import io.etcdagent.daemon.etcd.MemberId;
-import io.etcdagent.daemon.gates.ConfiguredMember;
 import io.etcdagent.daemon.operation.RequestRefused.Why;
 import io.etcdagent.daemon.time.Deadline;
 import io.etcdagent.daemon.time.Pulse;
@@ -79,6 +76,7 @@ public final class Operations implements AutoCloseable {
     }
 
     private final Dependencies deps;
+    private final Procedures procedures;
     private final OperationHistory history;
     private final Function<OperationKind, Consumer<OperationEvent>> listeners;
     private final Time time;
@@ -108,13 +106,17 @@ public final class Operations implements AutoCloseable {
      *     return at once
      */
     public Operations(
-            Dependencies deps, OperationHistory history, Function<OperationKind, Consumer<OperationEvent>> listeners) {
+            Dependencies deps,
+            Procedures procedures,
+            OperationHistory history,
+            Function<OperationKind, Consumer<OperationEvent>> listeners) {
         this.deps = deps;
+        this.procedures = procedures;
         this.history = history;
         this.listeners = listeners;
         this.time = deps.time();
         this.pulse = new Pulse(time::nanos);
-        this.crashRecovery = new CrashRecovery(deps, pulse);
+        this.crashRecovery = new CrashRecovery(deps, procedures, pulse);
         this.knowsItsMember = time.after(KNOWS_ITS_MEMBER_WITHIN);
         this.news = time.signal();
         for (OperationHistory.Saved saved : history.read()) {
@@ -152,7 +154,7 @@ public final class Operations implements AutoCloseable {
         if (known.isPresent()) {
             return known.get();
         }
-        deps.gates().refuseIfImpossible(request);
+        refuseIfImpossible(request);
         Accepted accepted;
         synchronized (this) {
             // Another attempt at the same request may have been accepted in between.
@@ -179,9 +181,9 @@ public final class Operations implements AutoCloseable {
             throw new RequestRefused(Why.NOT_READY, "this agent is shutting down");
         }
         OperationKind kind = request.kind();
-        LocalNode node = (kind.makesNewMember() ? deps.repairs().configuredNode() : deps.node())
-                .get()
-                .or(() -> kind == OperationKind.REBUILD ? nodeWithoutCluster() : Optional.empty())
+        LocalNode node = procedures
+                .get(kind)
+                .localNode()
                 .orElseThrow(
                         () -> new RequestRefused(
                                 Why.NOT_READY,
@@ -213,24 +215,12 @@ public final class Operations implements AutoCloseable {
         return STAMP.format(now) + "-" + UUID.randomUUID().toString().substring(0, 8);
     }
 
-    /** This node, if its host has lost everything that it knew about the cluster. */
-    private Optional<LocalNode> nodeWithoutCluster() {
-        return deps.configured()
-                .get()
-                .map(own -> new LocalNode(new ClusterId(0), own.lastKnownId().orElse(MemberId.NONE), own.name(), ""));
+    private void refuseIfImpossible(OperationRequest request) throws RequestRefused {
+        deps.gates().refuseIfImpossible(request, procedures.get(request.kind()).overridableGates());
     }
 
     private Operation operation(OperationRun run) {
-        return switch (run.request().kind()) {
-            case RESTART -> new RestartOperation(run);
-            case STOP -> new StopOperation(run);
-            case START -> new StartOperation(run);
-            case REBOOT_LOCK -> new RebootLockOperation(run);
-            case DEFRAGMENT -> new DefragmentOperation(run);
-            case RECOVER -> new RecoverOperation(run);
-            case REBUILD -> new RebuildOperation(run);
-            case CLEAR_ALARM -> new NospaceOperation(run);
-        };
+        return procedures.get(run.request().kind()).create(run);
     }
 
     /** Makes this the current operation. It replaces an older one with the same ID. */
@@ -279,7 +269,7 @@ public final class Operations implements AutoCloseable {
      * runs or something is unfinished, and most requests for a member that an operator keeps down.
      */
     public void refuseRegardlessOfGates(OperationRequest request) throws RequestRefused {
-        deps.gates().refuseIfImpossible(request);
+        refuseIfImpossible(request);
         awaitReady();
         refuseWhileBusy(request.kind());
     }
@@ -303,12 +293,21 @@ public final class Operations implements AutoCloseable {
         }
     }
 
+    /** Returns whether the gates can be evaluated before the request becomes an operation. Does not block. */
+    public boolean hasAdmissionGates(OperationRequest request) {
+        return procedures.get(request.kind()).admissionGates().isPresent();
+    }
+
     /**
      * The gates that would refuse the request now. Also empty if the request would have to wait for the restart lock,
      * because the gates may have changed by then. Checks the unit and the members, which takes a moment.
      */
     public List<GateView> closedGates(OperationRequest request) {
-        List<GateView> closed = deps.gates().failing(request);
+        List<GateView> closed = procedures
+                .get(request.kind())
+                .admissionGates()
+                .map(gates -> gates.failing(request))
+                .orElse(List.of());
         boolean waitsForItsTurn = closed.stream().anyMatch(gate -> gate.is(GateId.LOCK_HELD))
                 && closed.stream().noneMatch(gate -> gate.is(GateId.CLUSTER_REACHABLE));
         return waitsForItsTurn ? List.of() : closed;
@@ -388,15 +387,24 @@ public final class Operations implements AutoCloseable {
                     "operation " + id + " has already ended: " + view.state().wireName(),
                     ConflictView.of(view));
         }
-        if (known.operation()
-                .filter(operation -> operation.run.cancel() || operation.run.acknowledge())
-                .isEmpty()) {
+        if (known.operation().filter(operation -> operation.run.cancel()).isEmpty()) {
             throw new RequestRefused(
                     Why.CONFLICT,
                     "operation " + id + " is in phase " + view.phase().wireName() + " and can no longer be cancelled",
                     ConflictView.of(view));
         }
         return known.view();
+    }
+
+    /**
+     * Acknowledges the problem that a running operation is waiting on.
+     *
+     * @return false if the operation is not waiting for an acknowledgement
+     */
+    public boolean acknowledge(String id) throws RequestRefused {
+        Accepted accepted = find(id);
+        return accepted.events().running()
+                && accepted.operation().map(Operation::acknowledge).orElse(false);
     }
 
     // ---- the worker's thread ----
@@ -514,12 +522,6 @@ public final class Operations implements AutoCloseable {
         }
     }
 
-    /** Whether this is a recovery into a rebuilt cluster. Only the operation can check the gates there. */
-    public boolean wouldJoinRebuiltCluster(OperationRequest request) {
-        return request.kind() == OperationKind.RECOVER
-                && deps.repairs().clusters().findRebuiltCluster().isPresent();
-    }
-
     /** Continues an interrupted recovery under its old ID, so that its followers see the rest of it. */
     private void resumeRecovery(JournalEntry entry) {
         Optional<PendingWork> waits = crashRecovery.obstacleTo(entry);
@@ -535,12 +537,7 @@ public final class Operations implements AutoCloseable {
             return;
         }
         Optional<Accepted> before = known(entry.operation());
-        Optional<LocalNode> own = deps.repairs().configuredNode().get();
-        LocalNode dead = new LocalNode(
-                own.map(LocalNode::cluster).orElseGet(() -> ClusterId.parse(entry.clusterId())),
-                MemberId.parse(entry.memberId()),
-                deps.configured().get().map(ConfiguredMember::name).orElse("this node's member"),
-                own.map(LocalNode::host).orElse(""));
+        LocalNode dead = procedures.getResumable(entry.kind()).resumedNode(entry);
         OperationEvents events = before.map(Accepted::events)
                 .orElseGet(() -> new OperationEvents(entry, dead.memberName(), pulse, time));
         if (before.isEmpty()) {

@@ -19,7 +19,7 @@ final class RebootLockOperation extends Operation {
     }
 
     @Override
-    OperationResult run() throws InterruptedException {
+    protected OperationResult run() throws InterruptedException {
         try {
             stop.joinQueue();
             stop.awaitGates();

@@ -10,7 +10,7 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /** Arms the rescue timer again every minute, so that it does not elapse while the agent is alive and at work. */
-final class RescueTimerRenewal {
+public final class RescueTimerRenewal {
 
     private static final Logger log = LoggerFactory.getLogger(RescueTimerRenewal.class);
     private static final Duration EVERY = Duration.ofMinutes(1);
@@ -31,7 +31,7 @@ final class RescueTimerRenewal {
     }
 
     /** Arms the timer now, even if it is armed already. */
-    void arm() {
+    public void arm() {
         armed();
         try {
             unit.rescueTimer().arm();
@@ -42,14 +42,14 @@ final class RescueTimerRenewal {
     }
 
     /** Arms the timer unless this renewal has begun already. {@link #renew} then keeps it armed. */
-    void begin() {
+    public void begin() {
         if (next.isEmpty()) {
             arm();
         }
     }
 
     /** Arms the timer again if a minute has passed. Does nothing before the renewal has begun. */
-    void renew() {
+    public void renew() {
         if (next.filter(Deadline::passed).isPresent()) {
             arm();
         }
@@ -68,7 +68,7 @@ final class RescueTimerRenewal {
     }
 
     /** Disarms the timer if possible. If it stays armed, it only starts an etcd that is already running. */
-    void disarm() {
+    public void disarm() {
         end();
         try {
             unit.rescueTimer().disarm();

@@ -47,7 +47,7 @@ final class RestartOperation extends Operation {
     }
 
     @Override
-    OperationResult run() throws InterruptedException {
+    protected OperationResult run() throws InterruptedException {
         Optional<OperationResult> needless = needless();
         if (needless.isPresent()) {
             return needless.get();
@@ -75,7 +75,7 @@ final class RestartOperation extends Operation {
     }
 
     @Override
-    OperationResult dryRun() {
+    protected OperationResult dryRun() {
         return needless().orElseGet(super::dryRun);
     }
 

@@ -29,12 +29,12 @@ import org.slf4j.LoggerFactory;
  *
  * <p>Up to {@link #recheckAndCommit} everything can be undone, and any failure leaves the member as it was.
  */
-final class SafeStop {
+public final class SafeStop {
 
     private static final Logger log = LoggerFactory.getLogger(SafeStop.class);
 
     /** As long as systemd waits by default before it kills (TimeoutStopSec, systemd.service(5)). */
-    static final Duration STOP_TIMEOUT = Duration.ofSeconds(90);
+    public static final Duration STOP_TIMEOUT = Duration.ofSeconds(90);
 
     /**
      * How long the last check of the gates remains valid. A host that was paused for longer has to check them again.
@@ -49,6 +49,7 @@ final class SafeStop {
 
     private final OperationRun run;
     private final Dependencies deps;
+    private final OperationGates operationGates;
 
     private Optional<RestartLock.Claim> lock = Optional.empty();
 
@@ -58,12 +59,17 @@ final class SafeStop {
     private Optional<Deadline> evidenceUntil = Optional.empty();
 
     SafeStop(OperationRun run) {
+        this(run, run.deps().gates());
+    }
+
+    public SafeStop(OperationRun run, OperationGates operationGates) {
+        this.operationGates = operationGates;
         this.run = run;
         this.deps = run.deps();
     }
 
     /** Joins the queue for the restart lock, and returns when this operation holds it. */
-    void joinQueue() throws OperationAbortedException, InterruptedException {
+    public void joinQueue() throws OperationAbortedException, InterruptedException {
         run.begin(Phase.QUEUE, "requesting the restart lock");
         try {
             takeLock();
@@ -72,7 +78,7 @@ final class SafeStop {
                 throw OperationAbortedException.failed(e.getMessage());
             }
             // Usually there is no quorum, and the gates explain that better than a call without an answer.
-            List<GateView> closed = Gate.failed(deps.gates().dryRun(run.request()));
+            List<GateView> closed = Gate.failed(operationGates.dryRun(run.request()));
             String words = e.getMessage() + "; " + run.nothingDone();
             throw closed.isEmpty()
                     ? OperationAbortedException.failed(words)
@@ -104,17 +110,17 @@ final class SafeStop {
     }
 
     /** Leaves the queue if this operation is in it. Whatever has to be undone must be undone before. */
-    void leaveQueue() {
+    public void leaveQueue() {
         lock.ifPresent(RestartLock.Claim::close);
         lock = Optional.empty();
     }
 
     /** Waits until every gate is open. Refuses when the request's patience is over. */
-    void awaitGates() throws OperationAbortedException, InterruptedException {
+    public void awaitGates() throws OperationAbortedException, InterruptedException {
         run.begin(Phase.CHECK, "checking the gates");
         Deadline patience = deps.time().after(run.patience());
         while (true) {
-            List<GateView> gates = deps.gates().underLock(run, lock.orElseThrow(), false);
+            List<GateView> gates = operationGates.underLock(run, lock.orElseThrow(), false);
             List<GateView> closed = Gate.failed(gates);
             if (closed.isEmpty()) {
                 List<GateView> overridden = Gate.overridden(gates);
@@ -144,7 +150,7 @@ final class SafeStop {
      *
      * @throws OperationAbortedException if leadership was not transferred
      */
-    void transferLeadership() throws OperationAbortedException, InterruptedException {
+    public void transferLeadership() throws OperationAbortedException, InterruptedException {
         run.begin(Phase.MOVE_LEADER, "making sure that another member leads");
         ClusterView cluster = deps.cluster();
         run.recordBaseline(cluster);
@@ -208,7 +214,7 @@ final class SafeStop {
     }
 
     /** Writes the disruption record. From now on nobody else stops anything. */
-    void writeRecord() throws OperationAbortedException {
+    public void writeRecord() throws OperationAbortedException {
         run.begin(Phase.RECORD, "writing the disruption record");
         try {
             run.writeRecord(lock.orElseThrow().place());
@@ -221,7 +227,7 @@ final class SafeStop {
      * Writes the record again for an operation past its point of no return, if somebody removed it: the other members
      * must not be stopped now. Waits for the restart lock like any operation.
      */
-    void writeRecordAnew() throws OperationAbortedException, CoordinationException, InterruptedException {
+    public void writeRecordAnew() throws OperationAbortedException, CoordinationException, InterruptedException {
         try {
             takeLock();
             run.writeRecord(lock.orElseThrow().place());
@@ -235,7 +241,7 @@ final class SafeStop {
      *
      * @param stopWithin how soon etcd must be stopped: the timer counts from now, and must not elapse before
      */
-    void armRescueTimer(Duration stopWithin) throws OperationAbortedException {
+    public void armRescueTimer(Duration stopWithin) throws OperationAbortedException {
         run.begin(Phase.ARM_TIMER, deps.unit().rescueTimer().description());
         run.timerRenewal().armed();
         stopBy = Optional.of(deps.time().after(stopWithin));
@@ -258,9 +264,9 @@ final class SafeStop {
     }
 
     /** Checks every gate again, now that the record is written. */
-    void recheck() throws OperationAbortedException {
+    public void recheck() throws OperationAbortedException {
         evidenceUntil = Optional.of(deps.time().after(EVIDENCE_LASTS));
-        List<GateView> closed = Gate.failed(deps.gates().underLock(run, lock.orElseThrow(), true));
+        List<GateView> closed = Gate.failed(operationGates.underLock(run, lock.orElseThrow(), true));
         if (!closed.isEmpty()) {
             throw refusedBy(closed);
         }
@@ -270,7 +276,7 @@ final class SafeStop {
      * Checks the gates as late as possible, and passes the point of no return. The next phase must be in the journal
      * already, because writing it may take long on a bad disk, which may be the reason for the restart.
      */
-    void recheckAndCommit() throws OperationAbortedException {
+    public void recheckAndCommit() throws OperationAbortedException {
         recheck();
         if (stopBy.isPresent()) {
             requireRescueTimer();

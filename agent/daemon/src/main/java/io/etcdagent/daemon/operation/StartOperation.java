@@ -24,7 +24,7 @@ final class StartOperation extends Operation {
     }
 
     @Override
-    OperationResult run() throws InterruptedException {
+    protected OperationResult run() throws InterruptedException {
         run.inheritBaseline(deps.cluster());
         GateView gate = gate();
         if (!gate.passed()) {
@@ -43,7 +43,7 @@ final class StartOperation extends Operation {
     }
 
     @Override
-    OperationResult dryRun() {
+    protected OperationResult dryRun() {
         run.events().enter(Phase.CHECK, "checking the gates for a dry run");
         return endOfDryRun(List.of(gate()));
     }

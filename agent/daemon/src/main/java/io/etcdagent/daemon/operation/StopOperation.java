@@ -17,7 +17,7 @@ final class StopOperation extends Operation {
     }
 
     @Override
-    OperationResult run() throws InterruptedException {
+    protected OperationResult run() throws InterruptedException {
         try {
             stop.joinQueue();
             stop.awaitGates();

@@ -19,9 +19,8 @@
  * know to finish it. {@link OperationEvents} report its progress to its followers, and {@link OperationHistory} keeps
  * them on disk. {@link Dependencies} is the rest of the agent, as operations see it.
  *
- * <p>The longest procedures are rare: the replacement of a dead member in {@link RecoverOperation} and
- * {@link MemberReplacement}, a new cluster when the quorum is lost for good in {@link RebuildOperation}, and clearing
- * NOSPACE in {@link NospaceOperation}.
+ * <p>This package is the engine, with the procedures for restart, stop, start and the reboot lock. The packages
+ * {@code replace} and {@code maintenance} add theirs by implementing {@link Procedure}. The engine depends on neither.
  */
 @NullMarked
 package io.etcdagent.daemon.operation;

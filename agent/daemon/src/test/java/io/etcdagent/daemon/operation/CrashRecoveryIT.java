@@ -415,7 +415,7 @@ class CrashRecoveryIT {
         Dependencies alone = new DependenciesBesideOneMember(
                         connections, URI.create("http://127.0.0.1:1"), Duration.ofSeconds(1))
                 .with(unit, this::look, journal, time);
-        return pass(new CrashRecovery(alone, new Pulse(now::get)));
+        return pass(new CrashRecovery(alone, DependenciesBesideOneMember.procedures(alone), new Pulse(now::get)));
     }
 
     /**
@@ -452,7 +452,7 @@ class CrashRecoveryIT {
         Dependencies blind =
                 beside.with(unit, () -> SampleCluster.of(3).noList().seen(), journal, time);
 
-        OperationResult result = new RecoverOperation(run(removal, blind)).run();
+        OperationResult result = resumeRecovery(removal, blind);
 
         assertTrue(result.unfinished());
         assertTrue(result.message().contains("waits for a member list"), result.message());
@@ -476,7 +476,7 @@ class CrashRecoveryIT {
                     quick,
                     Optional.of(SampleCluster.configured("m1", Optional.empty(), SampleCluster.peerUrl(1))));
 
-            OperationResult result = new RecoverOperation(run(begun, dependencies)).run();
+            OperationResult result = resumeRecovery(begun, dependencies);
 
             assertEquals(OperationState.SUCCEEDED, result.state(), result.message());
         }
@@ -490,10 +490,18 @@ class CrashRecoveryIT {
                 .replacing(new ReplacementPlan(null, NODE.member().hex(), false));
         unit.breakDown();
 
-        OperationResult result = new RecoverOperation(run(joining, beside.with(unit, this::look, journal, time))).run();
+        OperationResult result = resumeRecovery(joining, beside.with(unit, this::look, journal, time));
 
         assertTrue(result.unfinished());
         assertEquals(List.of(), unit.armed());
+    }
+
+    private OperationResult resumeRecovery(JournalEntry checkpoint, Dependencies dependencies)
+            throws InterruptedException {
+        return DependenciesBesideOneMember.procedures(dependencies)
+                .get(OperationKind.RECOVER)
+                .create(run(checkpoint, dependencies))
+                .run();
     }
 
     private OperationRun recovery() {
@@ -522,7 +530,9 @@ class CrashRecoveryIT {
     }
 
     private CrashRecovery crashRecovery() {
-        return new CrashRecovery(beside.with(unit, steps, this::look, journal, time), new Pulse(now::get));
+        Dependencies dependencies = beside.with(unit, steps, this::look, journal, time);
+        return new CrashRecovery(
+                dependencies, DependenciesBesideOneMember.procedures(dependencies), new Pulse(now::get));
     }
 
     /** While {@code home} is true, the only member leads and serves reads; otherwise no member answers. */

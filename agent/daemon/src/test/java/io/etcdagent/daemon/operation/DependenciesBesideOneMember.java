@@ -13,10 +13,18 @@ import io.etcdagent.daemon.etcd.EtcdException;
 import io.etcdagent.daemon.etcd.EtcdFailover;
 import io.etcdagent.daemon.etcd.Transaction;
 import io.etcdagent.daemon.gates.ConfiguredMember;
+import io.etcdagent.daemon.operation.maintenance.DefragmentProcedure;
+import io.etcdagent.daemon.operation.maintenance.NospaceProcedure;
+import io.etcdagent.daemon.operation.maintenance.StorageLimits;
+import io.etcdagent.daemon.operation.replace.MemberData;
+import io.etcdagent.daemon.operation.replace.RebuildProcedure;
+import io.etcdagent.daemon.operation.replace.RecoverProcedure;
+import io.etcdagent.daemon.operation.replace.RestoredData;
 import io.etcdagent.daemon.preflight.PreflightReport;
 import io.etcdagent.daemon.testing.SampleCluster;
 import io.etcdagent.daemon.testing.TestSteps;
 import io.etcdagent.daemon.testing.TestUnit;
+import io.etcdagent.daemon.time.Pulse;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.daemon.unit.EtcdUnit;
 import io.etcdagent.daemon.unit.Hooks;
@@ -40,12 +48,12 @@ import org.jspecify.annotations.Nullable;
  *
  * @param call the timeout of a call to etcd
  */
-record DependenciesBesideOneMember(EtcdConnections connections, URI endpoint, Duration call) {
+public record DependenciesBesideOneMember(EtcdConnections connections, URI endpoint, Duration call) {
 
     static final Keys KEYS = new Keys("/beside-one-member");
 
     /** The node of the member. */
-    static final LocalNode NODE = new LocalNode(SampleCluster.CLUSTER, SampleCluster.id(1), "m1", "host1");
+    public static final LocalNode NODE = new LocalNode(SampleCluster.CLUSTER, SampleCluster.id(1), "m1", "host1");
 
     private static final String BEGAN = "2026-11-23T03:00:00Z";
 
@@ -62,11 +70,12 @@ record DependenciesBesideOneMember(EtcdConnections connections, URI endpoint, Du
     }
 
     /** The journal entry that an agent leaves if it dies in this phase of operation op-1. */
-    static JournalEntry left(OperationKind kind, Phase phase, @Nullable String invocation, @Nullable String step) {
+    public static JournalEntry left(
+            OperationKind kind, Phase phase, @Nullable String invocation, @Nullable String step) {
         return left(kind, phase, invocation, step, "this boot");
     }
 
-    static JournalEntry left(
+    public static JournalEntry left(
             OperationKind kind, Phase phase, @Nullable String invocation, @Nullable String step, String boot) {
         return JournalEntry.of("op-1", request(kind).withHook(step), "nobody", NODE, Optional.of(boot), BEGAN)
                 .at(phase)
@@ -101,16 +110,16 @@ record DependenciesBesideOneMember(EtcdConnections connections, URI endpoint, Du
         return etcd().get(KEYS.disruption(), call).isPresent();
     }
 
-    Dependencies with(EtcdUnit unit, Supplier<HealthObservation> look, Journal journal, Time time) {
+    public Dependencies with(EtcdUnit unit, Supplier<HealthObservation> look, Journal journal, Time time) {
         return with(unit, new TestSteps(), look, journal, time);
     }
 
-    Dependencies with(EtcdUnit unit, Hooks steps, Supplier<HealthObservation> look, Journal journal, Time time) {
+    public Dependencies with(EtcdUnit unit, Hooks steps, Supplier<HealthObservation> look, Journal journal, Time time) {
         return with(unit, steps, look, journal, time, Optional.empty());
     }
 
     /** @param configured the member according to etcd's settings; empty if they are not known */
-    Dependencies with(
+    public Dependencies with(
             EtcdUnit unit,
             Hooks steps,
             Supplier<HealthObservation> look,
@@ -118,8 +127,6 @@ record DependenciesBesideOneMember(EtcdConnections connections, URI endpoint, Du
             Time time,
             Optional<ConfiguredMember> configured) {
         EtcdFailover etcd = etcd();
-        OtherClusters otherClusters =
-                new OtherClusters(connections, List.of(), () -> look.get().cluster(), anotherCluster -> {}, look, time);
         return new Dependencies(
                 unit,
                 () -> unit instanceof TestUnit test ? test.preflight() : PreflightReport.PASSED,
@@ -133,23 +140,49 @@ record DependenciesBesideOneMember(EtcdConnections connections, URI endpoint, Du
                 endpoint,
                 () -> configured,
                 () -> Optional.of(NODE),
-                new Dependencies.Repairs(
-                        etcd,
-                        DependenciesBesideOneMember::noDiagnosis,
-                        Optional::empty,
-                        new MemberData(Optional.empty(), Path.of("/nowhere"), time),
-                        new RestoredData(Optional.empty(), Path.of("/nowhere"), List.of()),
-                        otherClusters,
-                        any -> HighWater.NONE,
-                        "/etcd-agent/rebuild",
-                        new Dependencies.Storage(
-                                OptionalLong::empty,
-                                () -> OptionalLong.of(Long.MAX_VALUE),
-                                member -> OptionalLong.empty()),
-                        "/space-check"),
+                DependenciesBesideOneMember::noDiagnosis,
                 LONG,
                 LONG,
                 time);
+    }
+
+    /** Returns all procedures, on a host without a data directory. */
+    static Procedures procedures(Dependencies dependencies) {
+        Time time = dependencies.time();
+        EtcdFailover etcd = new EtcdFailover(() -> List.of(dependencies.localMember()), LONG, System::nanoTime);
+        OtherClusters otherClusters = new OtherClusters(
+                dependencies.connections(),
+                List.of(),
+                dependencies::cluster,
+                members -> {},
+                dependencies.freshLook(),
+                time);
+        Supplier<Optional<LocalNode>> configuredNode = Optional::empty;
+        MemberData memberData = new MemberData(Optional.empty(), Path.of("/nowhere"), time);
+        RestoredData restoredData = new RestoredData(Optional.empty(), Path.of("/nowhere"), List.of());
+        StorageLimits storage = new StorageLimits(
+                OptionalLong::empty, () -> OptionalLong.of(Long.MAX_VALUE), member -> OptionalLong.empty());
+        return new Procedures(
+                dependencies,
+                List.of(
+                        new RecoverProcedure(
+                                dependencies, etcd, memberData, restoredData, otherClusters, configuredNode, KEYS),
+                        new RebuildProcedure(
+                                dependencies,
+                                restoredData,
+                                otherClusters,
+                                configuredNode,
+                                clusterId -> HighWater.NONE,
+                                KEYS),
+                        new DefragmentProcedure(dependencies, storage),
+                        new NospaceProcedure(dependencies, etcd, storage, KEYS)));
+    }
+
+    /** Returns a run that continues from the checkpoint. */
+    public static OperationRun resume(JournalEntry checkpoint, Dependencies dependencies) {
+        Time time = dependencies.time();
+        OperationEvents events = new OperationEvents(checkpoint, NODE.memberName(), new Pulse(time::nanos), time);
+        return new OperationRun(checkpoint, request(checkpoint.kind()), Duration.ZERO, NODE, events, dependencies);
     }
 
     private static DiagnosisReport noDiagnosis(HealthObservation check) {
@@ -157,12 +190,12 @@ record DependenciesBesideOneMember(EtcdConnections connections, URI endpoint, Du
     }
 
     /** A journal on a disk that outlives the agents of a test. */
-    static final class MemoryJournal implements Journal {
+    public static final class MemoryJournal implements Journal {
 
         volatile Optional<JournalEntry> entry = Optional.empty();
         volatile boolean full;
 
-        static MemoryJournal with(JournalEntry left) {
+        public static MemoryJournal with(JournalEntry left) {
             MemoryJournal journal = new MemoryJournal();
             journal.entry = Optional.of(left);
             return journal;

@@ -207,7 +207,11 @@ class OperationsIT {
     }
 
     private Operations operations(Dependencies dependencies) {
-        return new Operations(dependencies, new OperationHistory(directory, dependencies.time()), kind -> event -> {});
+        return new Operations(
+                dependencies,
+                DependenciesBesideOneMember.procedures(dependencies),
+                new OperationHistory(directory, dependencies.time()),
+                kind -> event -> {});
     }
 
     /** No member answers. */

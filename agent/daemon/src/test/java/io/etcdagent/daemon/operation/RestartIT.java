@@ -232,8 +232,11 @@ final class RestartIT {
             Time time = new TestTime(now::get);
             Dependencies dependencies = new DependenciesBesideOneMember(connections, etcd, SOON)
                     .with(unit, () -> look(unit), new TestedJournal(), time);
-            try (Operations operations =
-                    new Operations(dependencies, new OperationHistory(directory, time), any -> event -> {})) {
+            try (Operations operations = new Operations(
+                    dependencies,
+                    DependenciesBesideOneMember.procedures(dependencies),
+                    new OperationHistory(directory, time),
+                    any -> event -> {})) {
                 operations.start();
                 OperationView ended = carryOut(kind, operations);
                 if (kind == OperationKind.STOP && ended.state() == OperationState.SUCCEEDED) {

@@ -13,7 +13,7 @@ import java.util.Optional;
 import java.util.function.LongSupplier;
 
 /** A unit that a test controls, and that records when its rescue timer was armed. */
-final class WatchedUnit extends TestUnit {
+public final class WatchedUnit extends TestUnit {
 
     private final LongSupplier nanoClock;
     private final List<Duration> armed = new ArrayList<>();
@@ -25,7 +25,7 @@ final class WatchedUnit extends TestUnit {
     private boolean refuseTimer;
     private Path joinFile = Path.of("/nowhere/etcd.env");
 
-    WatchedUnit(LongSupplier nanoClock) {
+    public WatchedUnit(LongSupplier nanoClock) {
         this.nanoClock = nanoClock;
     }
 
@@ -39,7 +39,7 @@ final class WatchedUnit extends TestUnit {
     }
 
     /** How often etcd was told to start. */
-    int starts() {
+    public int starts() {
         return starts;
     }
 
@@ -53,7 +53,7 @@ final class WatchedUnit extends TestUnit {
     }
 
     /** Takes etcd down, and refuses every start. */
-    void breakDown() {
+    public void breakDown() {
         running = false;
     }
 

@@ -28,10 +28,16 @@ import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.gates.ConfiguredMember;
 import io.etcdagent.daemon.operation.Dependencies;
 import io.etcdagent.daemon.operation.LocalNode;
-import io.etcdagent.daemon.operation.MemberData;
 import io.etcdagent.daemon.operation.OperationHistory;
 import io.etcdagent.daemon.operation.Operations;
-import io.etcdagent.daemon.operation.RestoredData;
+import io.etcdagent.daemon.operation.Procedures;
+import io.etcdagent.daemon.operation.maintenance.DefragmentProcedure;
+import io.etcdagent.daemon.operation.maintenance.NospaceProcedure;
+import io.etcdagent.daemon.operation.maintenance.StorageLimits;
+import io.etcdagent.daemon.operation.replace.MemberData;
+import io.etcdagent.daemon.operation.replace.RebuildProcedure;
+import io.etcdagent.daemon.operation.replace.RecoverProcedure;
+import io.etcdagent.daemon.operation.replace.RestoredData;
 import io.etcdagent.daemon.rollout.EndedRollouts;
 import io.etcdagent.daemon.rollout.RolloutStore;
 import io.etcdagent.daemon.rollout.Rollouts;
@@ -47,6 +53,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.OptionalLong;
+import java.util.function.Supplier;
 
 /**
  * One process of the agent: its shipped parts, wired as in {@code Agent}, as far as operations and rollouts need them.
@@ -160,32 +167,41 @@ final class SimulatedAgent {
                 endpoint,
                 this::configured,
                 this::localNode,
-                new Dependencies.Repairs(
-                        cluster,
-                        new Diagnostics(
-                                identity,
-                                unit,
-                                health::refreshOrUnknown,
-                                Optional::empty,
-                                disk::lastOperation,
-                                new DiskReader(LockTable.ofKernel(), time::nanos),
-                                Map::of)::diagnose,
-                        () -> LocalNode.of(configured(), cluster(), host),
-                        new MemberData(Optional.empty(), NO_DIRECTORY, time),
-                        new RestoredData(Optional.empty(), NO_DIRECTORY, List.of()),
-                        otherClusters,
-                        any -> HighWater.NONE,
-                        "/etcd-agent/rebuild",
-                        new Dependencies.Storage(
-                                OptionalLong::empty,
-                                () -> OptionalLong.of(Long.MAX_VALUE),
-                                member -> OptionalLong.empty()),
-                        KEYS.prefix() + "/space-check"),
+                new Diagnostics(
+                        identity,
+                        unit,
+                        health::refreshOrUnknown,
+                        Optional::empty,
+                        disk::lastOperation,
+                        new DiskReader(LockTable.ofKernel(), time::nanos),
+                        Map::of)::diagnose,
                 VERIFY_TIME,
                 STEP_TIME,
                 time);
+        Supplier<Optional<LocalNode>> configuredNode = () -> LocalNode.of(configured(), cluster(), host);
+        MemberData memberData = new MemberData(Optional.empty(), NO_DIRECTORY, time);
+        RestoredData restoredData = new RestoredData(Optional.empty(), NO_DIRECTORY, List.of());
+        StorageLimits storage = new StorageLimits(
+                OptionalLong::empty, () -> OptionalLong.of(Long.MAX_VALUE), member -> OptionalLong.empty());
+        Procedures procedures = new Procedures(
+                dependencies,
+                List.of(
+                        new RecoverProcedure(
+                                dependencies, cluster, memberData, restoredData, otherClusters, configuredNode, KEYS),
+                        new RebuildProcedure(
+                                dependencies,
+                                restoredData,
+                                otherClusters,
+                                configuredNode,
+                                clusterId -> HighWater.NONE,
+                                KEYS),
+                        new DefragmentProcedure(dependencies, storage),
+                        new NospaceProcedure(dependencies, cluster, storage, KEYS)));
         operations = new Operations(
-                dependencies, new OperationHistory(NO_DIRECTORY, new ClocksOnly(time)), kind -> event -> {});
+                dependencies,
+                procedures,
+                new OperationHistory(NO_DIRECTORY, new ClocksOnly(time)),
+                kind -> event -> {});
         rollouts = new Rollouts(
                 new RolloutStore(cluster, shared, KEYS, CALL),
                 registry,

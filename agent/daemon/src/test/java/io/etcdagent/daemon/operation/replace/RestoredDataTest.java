@@ -1,4 +1,4 @@
-package io.etcdagent.daemon.operation;
+package io.etcdagent.daemon.operation.replace;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
@@ -7,9 +7,9 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.discovery.EtcdSettings;
 import io.etcdagent.daemon.discovery.LocalMember;
-import io.etcdagent.daemon.operation.RebuildCheck.BeforeStop;
-import io.etcdagent.daemon.operation.RebuildCheck.Parameters;
-import io.etcdagent.daemon.operation.RestoredData.Manifest;
+import io.etcdagent.daemon.operation.replace.RebuildCheck.BeforeStop;
+import io.etcdagent.daemon.operation.replace.RebuildCheck.Parameters;
+import io.etcdagent.daemon.operation.replace.RestoredData.Manifest;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;

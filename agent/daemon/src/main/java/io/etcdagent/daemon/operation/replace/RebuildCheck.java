@@ -1,4 +1,4 @@
-package io.etcdagent.daemon.operation;
+package io.etcdagent.daemon.operation.replace;
 
 import io.avaje.jsonb.Json;
 import io.etcdagent.daemon.cluster.ClusterView;
@@ -7,6 +7,7 @@ import io.etcdagent.daemon.cluster.HealthObservation;
 import io.etcdagent.daemon.cluster.Liveness;
 import io.etcdagent.daemon.cluster.OtherClusters;
 import io.etcdagent.daemon.cluster.RollbackDetector.HighWater;
+import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.etcd.EtcdConnection.PageRequest;
 import io.etcdagent.daemon.etcd.EtcdException;
 import io.etcdagent.daemon.etcd.KeyPage;
@@ -20,6 +21,7 @@ import io.etcdagent.daemon.gates.RebuildGates.LocalState;
 import io.etcdagent.daemon.gates.RebuildGates.Peer;
 import io.etcdagent.daemon.gates.RebuildGates.RebuildContext;
 import io.etcdagent.daemon.gates.RebuildGates.WalState;
+import io.etcdagent.daemon.operation.Dependencies;
 import io.etcdagent.datadir.wal.WalWrites;
 import java.io.IOException;
 import java.net.URI;
@@ -31,6 +33,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.OptionalLong;
 import java.util.Set;
+import java.util.function.Function;
 import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 
@@ -76,14 +79,21 @@ public final class RebuildCheck {
 
     private final Dependencies deps;
     private final RestoredData restored;
-    private final Parameters parameters;
-    private final Optional<String> backup;
+    private final OtherClusters clusters;
+    private final Function<ClusterId, HighWater> highWaters;
+    private final String probeKey;
 
-    RebuildCheck(Dependencies deps, Parameters parameters) {
+    RebuildCheck(
+            Dependencies deps,
+            RestoredData restored,
+            OtherClusters clusters,
+            Function<ClusterId, HighWater> highWaters,
+            String probeKey) {
         this.deps = deps;
-        this.restored = deps.repairs().restored();
-        this.parameters = parameters;
-        this.backup = Optional.ofNullable(parameters.backup());
+        this.restored = restored;
+        this.clusters = clusters;
+        this.highWaters = highWaters;
+        this.probeKey = probeKey;
     }
 
     /**
@@ -91,12 +101,13 @@ public final class RebuildCheck {
      *
      * @param beforeStop empty until the rebuild has stopped etcd
      */
-    Evidence collect(Optional<BeforeStop> beforeStop, Optional<String> damage) {
+    Evidence collect(Parameters parameters, Optional<BeforeStop> beforeStop, Optional<String> damage) {
+        Optional<String> backup = Optional.ofNullable(parameters.backup());
         HealthObservation observation = deps.freshLook().get();
         ClusterView cluster = observation.cluster();
-        Map<URI, MemberList> otherClusters = deps.repairs().clusters().scan();
+        Map<URI, MemberList> otherClusters = clusters.scan();
         HighWater highWater = cluster.members()
-                .map(list -> deps.repairs().highWater().apply(list.clusterId()))
+                .map(list -> highWaters.apply(list.clusterId()))
                 .orElse(HighWater.NONE);
         List<Peer> peers = peers(cluster);
         BeforeStop local = beforeStop.orElseGet(() -> local(observation));
@@ -211,7 +222,7 @@ public final class RebuildCheck {
         if (member.status().isEmpty()) {
             return 0;
         }
-        byte[] key = deps.repairs().scratchKey().getBytes(StandardCharsets.UTF_8);
+        byte[] key = probeKey.getBytes(StandardCharsets.UTF_8);
         try {
             return deps.connections()
                     .to(member.endpoint().orElseThrow())

@@ -1,4 +1,4 @@
-package io.etcdagent.daemon.operation;
+package io.etcdagent.daemon.operation.replace;
 
 import io.etcdagent.daemon.data.SnapshotException;
 import io.etcdagent.daemon.data.SnapshotFile;

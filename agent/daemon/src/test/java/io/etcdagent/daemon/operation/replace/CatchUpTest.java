@@ -1,4 +1,4 @@
-package io.etcdagent.daemon.operation;
+package io.etcdagent.daemon.operation.replace;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
@@ -7,7 +7,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.etcd.MemberStatus;
-import io.etcdagent.daemon.operation.MemberReplacement.CatchUp;
+import io.etcdagent.daemon.operation.replace.MemberReplacement.CatchUp;
 import io.etcdagent.daemon.testing.Seen;
 import java.util.Optional;
 import org.junit.jupiter.api.Test;

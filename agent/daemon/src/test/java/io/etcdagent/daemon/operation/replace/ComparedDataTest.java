@@ -1,7 +1,6 @@
-package io.etcdagent.daemon.operation;
+package io.etcdagent.daemon.operation.replace;
 
 import static io.etcdagent.daemon.operation.DependenciesBesideOneMember.NODE;
-import static io.etcdagent.daemon.operation.DependenciesBesideOneMember.request;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
@@ -10,20 +9,26 @@ import io.etcdagent.daemon.cluster.HealthObservation;
 import io.etcdagent.daemon.etcd.EtcdConnection;
 import io.etcdagent.daemon.etcd.EtcdConnections;
 import io.etcdagent.daemon.etcd.EtcdException;
+import io.etcdagent.daemon.etcd.EtcdFailover;
 import io.etcdagent.daemon.etcd.KvHash;
 import io.etcdagent.daemon.gates.ConfiguredMember;
+import io.etcdagent.daemon.operation.Dependencies;
+import io.etcdagent.daemon.operation.DependenciesBesideOneMember;
 import io.etcdagent.daemon.operation.DependenciesBesideOneMember.MemoryJournal;
+import io.etcdagent.daemon.operation.JournalEntry;
+import io.etcdagent.daemon.operation.OperationResult;
+import io.etcdagent.daemon.operation.ReplacementPlan;
+import io.etcdagent.daemon.operation.WatchedUnit;
 import io.etcdagent.daemon.testing.QuickTime;
 import io.etcdagent.daemon.testing.SampleCluster;
 import io.etcdagent.daemon.testing.Seen;
-import io.etcdagent.daemon.time.Pulse;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.protocol.OperationKind;
-import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.Phase;
 import java.lang.reflect.Proxy;
 import java.net.URI;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
@@ -110,15 +115,15 @@ final class ComparedDataTest {
 
     /** The last phases of a recovery whose new member has joined. */
     private MemberReplacement replacement() {
-        OperationRequest request = request(OperationKind.RECOVER);
-        JournalEntry entry = JournalEntry.of(
-                        "op-1", request, "nobody", NODE, Optional.of("this boot"), "2026-12-01T00:00:00Z")
-                .at(Phase.COMPARE)
+        JournalEntry checkpoint = DependenciesBesideOneMember.left(OperationKind.RECOVER, Phase.COMPARE, null, null)
                 .replacing(new ReplacementPlan(null, NODE.member().hex(), false));
-        OperationEvents events = new OperationEvents(entry, NODE.memberName(), new Pulse(time::nanos), time);
-        OperationRun run = new OperationRun(entry, request, Duration.ZERO, NODE, events, dependencies());
-        accept = run::acknowledge;
-        return new MemberReplacement(run);
+        Dependencies dependencies = dependencies();
+        MemberReplacement replacement = new MemberReplacement(
+                DependenciesBesideOneMember.resume(checkpoint, dependencies),
+                new EtcdFailover(() -> List.of(dependencies.localMember()), Duration.ofSeconds(1), System::nanoTime),
+                new MemberData(Optional.empty(), Path.of("/nowhere"), time));
+        accept = replacement::acknowledge;
+        return replacement;
     }
 
     private Dependencies dependencies() {
@@ -138,7 +143,7 @@ final class ComparedDataTest {
                 beside.localEndpoint(),
                 () -> Optional.of(m1),
                 beside.node(),
-                beside.repairs(),
+                beside.diagnosis(),
                 beside.verifyTimeout(),
                 beside.stepTimeout(),
                 beside.time());

@@ -1,4 +1,4 @@
-package io.etcdagent.daemon.operation;
+package io.etcdagent.daemon.operation.replace;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertInstanceOf;

@@ -1,10 +1,9 @@
-package io.etcdagent.daemon.operation;
+package io.etcdagent.daemon.operation.replace;
 
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.cluster.OtherClusters;
 import io.etcdagent.daemon.coordination.CoordinationException;
-import io.etcdagent.daemon.coordination.DisruptionRecord;
 import io.etcdagent.daemon.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.daemon.data.SnapshotException;
 import io.etcdagent.daemon.data.SnapshotFile.VerifiedSnapshot;
@@ -13,12 +12,18 @@ import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.gates.ConfiguredMember;
 import io.etcdagent.daemon.gates.Gate;
 import io.etcdagent.daemon.gates.RecoverGates.FailureCause;
-import io.etcdagent.daemon.operation.ReplacementPlan.Situation;
+import io.etcdagent.daemon.operation.JournalException;
+import io.etcdagent.daemon.operation.Operation;
+import io.etcdagent.daemon.operation.OperationAbortedException;
+import io.etcdagent.daemon.operation.OperationEvents;
+import io.etcdagent.daemon.operation.OperationResult;
+import io.etcdagent.daemon.operation.OperationRun;
+import io.etcdagent.daemon.operation.ReplacementPlan;
+import io.etcdagent.daemon.operation.SafeStop;
 import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.protocol.FileSize;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
-import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.Phase;
 import java.time.Duration;
@@ -27,8 +32,6 @@ import java.util.List;
 import java.util.Optional;
 import java.util.Set;
 import java.util.stream.Collectors;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
 
 /**
  * Replaces the dead member of this node with a new one that copies its data from the others. Until the dead member is
@@ -36,8 +39,6 @@ import org.slf4j.LoggerFactory;
  * it cannot be undone: {@link MemberReplacement} does the rest, and the agent continues after a restart.
  */
 final class RecoverOperation extends Operation {
-
-    private static final Logger log = LoggerFactory.getLogger(RecoverOperation.class);
 
     /**
      * How soon after the rescue timer was armed the point of no return must be passed. Stopping etcd may take half of
@@ -51,15 +52,39 @@ final class RecoverOperation extends Operation {
     private static final Set<GateId> NEEDED_FOR_REMOVAL =
             Set.of(GateId.CLUSTER_REACHABLE, GateId.QUORUM_WITHOUT_ME, GateId.NO_LEARNER_JOINING, GateId.ONE_LEADER);
 
-    private final SafeStop stop = new SafeStop(run);
-    private final MemberReplacement replacement = new MemberReplacement(run);
+    private final ReplacementProcedure procedure;
+    private final RecoverGateCheck gateCheck;
+    private final SafeStop stop;
+    private final MemberReplacement replacement;
+    private final MemberData memberData;
+    private final OtherClusters clusters;
+    private final RebuiltCluster rebuiltCluster;
 
-    RecoverOperation(OperationRun run) {
+    RecoverOperation(
+            OperationRun run,
+            ReplacementProcedure procedure,
+            RecoverGateCheck gateCheck,
+            MemberReplacement replacement,
+            MemberData memberData,
+            OtherClusters clusters,
+            RebuiltCluster rebuiltCluster) {
         super(run);
+        this.procedure = procedure;
+        this.gateCheck = gateCheck;
+        this.stop = new SafeStop(run, gateCheck);
+        this.replacement = replacement;
+        this.memberData = memberData;
+        this.clusters = clusters;
+        this.rebuiltCluster = rebuiltCluster;
     }
 
     @Override
-    OperationResult run() throws InterruptedException {
+    protected boolean acknowledge() {
+        return replacement.acknowledge();
+    }
+
+    @Override
+    protected OperationResult run() throws InterruptedException {
         if (run.entry().replacesMember()) {
             return resume();
         }
@@ -68,9 +93,9 @@ final class RecoverOperation extends Operation {
             previousCluster = followRebuiltCluster();
             stop.joinQueue();
             stop.awaitGates();
-            RebuiltCluster rebuilt = new RebuiltCluster(deps, deps.cluster());
-            Optional<String> warning = previousCluster.isPresent() || rebuilt.excludesLocalNode()
-                    ? rebuilt.newerDataWarning()
+            ClusterView cluster = deps.cluster();
+            Optional<String> warning = previousCluster.isPresent() || rebuiltCluster.excludesLocalNode(cluster)
+                    ? rebuiltCluster.newerDataWarning(cluster)
                     : Optional.empty();
             warning.ifPresent(run::say);
             takeSnapshot();
@@ -89,11 +114,11 @@ final class RecoverOperation extends Operation {
             OperationResult result = replacement.begin(plan);
             return warning.map(result::withDetail).orElse(result);
         } catch (OperationAbortedException e) {
-            OperationResult result = run.undoReplacement(e);
+            OperationResult result = procedure.undo(run, e);
             stop.leaveQueue();
             if (!result.unfinished()) {
                 // Otherwise crash recovery still has to remove the record from the rebuilt cluster.
-                previousCluster.ifPresent(deps.repairs().clusters()::moveTo);
+                previousCluster.ifPresent(clusters::moveTo);
             }
             return result;
         } finally {
@@ -109,22 +134,22 @@ final class RecoverOperation extends Operation {
      * @return the cluster to go back to if the recovery ends without a change; empty if the agent was not moved
      */
     private Optional<MemberList> followRebuiltCluster() throws OperationAbortedException {
-        OtherClusters clusters = deps.repairs().clusters();
+
         Optional<MemberList> rebuilt = clusters.findRebuiltCluster();
         if (rebuilt.isEmpty()) {
             return Optional.empty();
         }
         ClusterView preview = clusters.preview(rebuilt.get());
-        FailureCause cause = new RebuiltCluster(deps, preview).cause();
-        List<GateView> closed = Gate.failed(deps.gates().beforeJoining(run.request(), preview, cause));
+        FailureCause cause = rebuiltCluster.cause(preview);
+        List<GateView> closed = Gate.failed(gateCheck.beforeJoining(run.request(), preview, cause));
         if (!closed.isEmpty()) {
             throw OperationAbortedException.refused(run.nothingDone() + ": blocked by " + Gate.summary(closed), closed);
         }
         Optional<MemberList> previous = deps.cluster().members();
-        run.failureCause(() -> cause);
+        gateCheck.setFailureCause(cause);
         run.say("joining cluster " + rebuilt.get().clusterId().hex());
         clusters.moveTo(rebuilt.get());
-        deps.repairs().configuredNode().get().ifPresent(node -> run.setMember(node.cluster(), node.member()));
+        procedure.localNode().ifPresent(node -> run.setMember(node.cluster(), node.member()));
         return previous;
     }
 
@@ -139,12 +164,8 @@ final class RecoverOperation extends Operation {
                         "there is no healthy member to take a snapshot from; nothing was changed"));
         String label = source.member().label();
         try {
-            VerifiedSnapshot taken = deps.repairs()
-                    .data()
-                    .takeSnapshot(
-                            deps.connections().to(source.endpoint().orElseThrow()),
-                            run.id(),
-                            run.events()::stillRunning);
+            VerifiedSnapshot taken = memberData.takeSnapshot(
+                    deps.connections().to(source.endpoint().orElseThrow()), run.id(), run.events()::stillRunning);
             run.say("the snapshot of " + label + ", " + FileSize.format(taken.bytes()) + ", SHA-256 " + taken.sha256()
                     + ", is verified and saved: " + taken.path());
         } catch (SnapshotException e) {
@@ -187,7 +208,7 @@ final class RecoverOperation extends Operation {
             throw OperationAbortedException.failed(
                     "it is no longer known which member to replace; nothing was changed");
         }
-        return new Situation(configured.get(), cluster).plan();
+        return new ReplacementContext(configured.get(), cluster).plan();
     }
 
     // ---- after a restart of the agent ----
@@ -227,7 +248,7 @@ final class RecoverOperation extends Operation {
             return Optional.of(OperationResult.unfinished(
                     "the removal waits for a member list that a quorum confirms; this agent keeps trying", List.of()));
         }
-        Optional<Member> dead = run.plan().removed().flatMap(cluster::find);
+        Optional<Member> dead = replacement.plan().removed().flatMap(cluster::find);
         if (dead.isEmpty()) {
             return Optional.empty();
         }
@@ -237,14 +258,14 @@ final class RecoverOperation extends Operation {
         if (cluster.isServing(dead.get())) {
             String words = label + " is healthy again, because somebody started it; it is not replaced";
             try {
-                cleanUp(run.entry(), deps);
+                procedure.cleanUp(run.entry());
                 return Optional.of(OperationResult.of(OperationState.FAILED, words));
             } catch (CoordinationException | JournalException e) {
                 return Optional.of(
                         OperationResult.unfinished(words + "; cleanup failed: " + e.getMessage(), List.of()));
             }
         }
-        List<GateView> closed = Gate.failed(deps.gates().dryRun(run.request())).stream()
+        List<GateView> closed = Gate.failed(gateCheck.dryRun(run.request())).stream()
                 .filter(gate -> NEEDED_FOR_REMOVAL.stream().anyMatch(gate::is))
                 .toList();
         return closed.isEmpty()
@@ -255,95 +276,32 @@ final class RecoverOperation extends Operation {
                         closed));
     }
 
-    /**
-     * What a suspended recovery waits for; empty if it is not suspended, or can continue. Until then it must not take
-     * the disruption record again, which the recovery of the other member needs.
-     */
-    static Optional<PendingWork> suspension(JournalEntry entry, Dependencies deps, ClusterView cluster) {
-        ReplacementPlan plan = entry.replacement();
-        if (entry.phase() != Phase.ADD || plan == null) {
-            return Optional.empty();
-        }
-        List<Member> down = deps.configured()
-                .get()
-                .map(configured -> new Situation(configured, cluster).votersBlockingAdd(plan))
-                .orElse(List.of());
-        try {
-            boolean suspended = !down.isEmpty()
-                    && deps.record()
-                            .read()
-                            .filter(record -> record.disruption().operation().equals(entry.operation()))
-                            .isEmpty();
-            return suspended
-                    ? Optional.of(new PendingWork.NotBack(
-                            "recovery " + entry.operation() + ": " + MemberReplacement.describeSuspension(down)))
-                    : Optional.empty();
-        } catch (CoordinationException e) {
-            return Optional.of(new PendingWork.NotBack("recovery " + entry.operation() + " waits: " + e.getMessage()));
-        }
-    }
-
-    /**
-     * Removes what a recovery or a rebuild had set up before it ended without changing anything. Does not wait for the
-     * member, which is as dead as before.
-     *
-     * @throws CoordinationException if the record could not be read or removed yet
-     */
-    static void cleanUp(JournalEntry entry, Dependencies deps) throws CoordinationException, JournalException {
-        // A rebuild has no record, nor a quorum to read one with.
-        Optional<DisruptionRecord.Standing> standing = entry.kind() == OperationKind.REBUILD
-                ? Optional.empty()
-                : deps.record().read();
-        deps.repairs().restored().drop();
-        if (entry.phase().compareTo(Phase.ARM_TIMER) >= 0) {
-            try {
-                deps.unit().rescueTimer().disarm();
-                if (entry.replacesMember()) {
-                    // Otherwise they belong to an earlier recovery, which still needs them.
-                    deps.unit().joinSettings().clear();
-                }
-            } catch (UnitException e) {
-                log.warn("{}", e.getMessage());
-            }
-        }
-        if (standing.filter(found -> found.disruption().operation().equals(entry.operation()))
-                .isPresent()) {
-            deps.record().clear(standing.get().token());
-        }
-        deps.journal().write(entry.undone(OperationState.FAILED));
-        log.warn(
-                "operation {} on member {} ended before it changed anything; start it again: etcd-agentctl {}",
-                entry.operation(),
-                entry.memberId(),
-                entry.kind().wireName());
-    }
-
     // ---- dry run ----
 
     /** Checks the gates, and reports what a recovery would do to this cluster. */
     @Override
-    OperationResult dryRun() {
+    protected OperationResult dryRun() {
         run.events().enter(Phase.CHECK, "checking the gates for a dry run");
-        Optional<MemberList> rebuilt = deps.repairs().clusters().findRebuiltCluster();
+        Optional<MemberList> rebuilt = clusters.findRebuiltCluster();
         List<GateView> gates;
         ClusterView cluster;
         if (rebuilt.isPresent()) {
-            cluster = deps.repairs().clusters().preview(rebuilt.get());
+            cluster = clusters.preview(rebuilt.get());
             run.say("would join the rebuilt cluster "
                     + rebuilt.get().clusterId().hex());
-            gates = deps.gates().beforeJoining(run.request(), cluster, new RebuiltCluster(deps, cluster).cause());
+            gates = gateCheck.beforeJoining(run.request(), cluster, rebuiltCluster.cause(cluster));
         } else {
-            gates = deps.gates().dryRun(run.request());
+            gates = gateCheck.dryRun(run.request());
             cluster = deps.cluster();
         }
         deps.configured()
                 .get()
                 .filter(configured -> cluster.members().isPresent())
-                .ifPresent(configured -> tellPlan(new Situation(configured, cluster)));
+                .ifPresent(configured -> tellPlan(new ReplacementContext(configured, cluster)));
         return endOfDryRun(gates);
     }
 
-    private void tellPlan(Situation situation) {
+    private void tellPlan(ReplacementContext situation) {
         OperationEvents events = run.events();
         ReplacementPlan plan = situation.plan();
         plan.removed()

@@ -1,10 +1,10 @@
-package io.etcdagent.daemon.operation;
+package io.etcdagent.daemon.operation.maintenance;
 
 import static io.etcdagent.daemon.operation.DependenciesBesideOneMember.NODE;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import io.etcdagent.daemon.operation.DefragmentOperation.Outcome;
+import io.etcdagent.daemon.operation.maintenance.DefragmentOperation.Outcome;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.OperationView.DbSizeChange;
 import java.util.Optional;

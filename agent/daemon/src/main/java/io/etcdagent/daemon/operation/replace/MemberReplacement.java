@@ -1,4 +1,4 @@
-package io.etcdagent.daemon.operation;
+package io.etcdagent.daemon.operation.replace;
 
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.coordination.CoordinationException;
@@ -9,8 +9,14 @@ import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.MemberStatus;
 import io.etcdagent.daemon.gates.ConfiguredMember;
 import io.etcdagent.daemon.gates.Gate;
-import io.etcdagent.daemon.operation.DataComparison.Outcome;
-import io.etcdagent.daemon.operation.ReplacementPlan.Situation;
+import io.etcdagent.daemon.operation.Dependencies;
+import io.etcdagent.daemon.operation.JournalException;
+import io.etcdagent.daemon.operation.MemberStart;
+import io.etcdagent.daemon.operation.OperationResult;
+import io.etcdagent.daemon.operation.OperationRun;
+import io.etcdagent.daemon.operation.ReplacementPlan;
+import io.etcdagent.daemon.operation.SafeStop;
+import io.etcdagent.daemon.operation.replace.DataComparison.Outcome;
 import io.etcdagent.daemon.time.Deadline;
 import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.protocol.FileSize;
@@ -24,6 +30,7 @@ import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.stream.Collectors;
@@ -77,16 +84,19 @@ final class MemberReplacement {
     private final EtcdFailover etcd;
     private final MemberData data;
 
-    MemberReplacement(OperationRun run) {
+    private volatile boolean awaitingAcknowledgement;
+    private volatile boolean acknowledged;
+
+    MemberReplacement(OperationRun run, EtcdFailover etcd, MemberData data) {
         this.run = run;
         this.deps = run.deps();
-        this.etcd = deps.repairs().etcd();
-        this.data = deps.repairs().data();
+        this.etcd = etcd;
+        this.data = data;
     }
 
     /** Begins the replacement, which passes the point of no return. */
     OperationResult begin(ReplacementPlan plan) throws InterruptedException {
-        run.setPlan(plan);
+        setPlan(plan);
         try {
             run.goOnOnceWritten(Phase.REMOVE, "removing the dead member from the cluster");
             run.takeOverRecord();
@@ -125,7 +135,7 @@ final class MemberReplacement {
                 MemberStart member = MemberStart.of(run);
                 member.startUnlessRunning();
                 awaitCaughtUp(member);
-                if (!run.plan().staysLearner()) {
+                if (!plan().staysLearner()) {
                     promote();
                 }
             }
@@ -133,6 +143,23 @@ final class MemberReplacement {
         } catch (Unfinished e) {
             return unfinished(e.words);
         }
+    }
+
+    /** Accepts a reported data mismatch, and returns false if there is none. May be called from any thread. */
+    boolean acknowledge() {
+        if (!awaitingAcknowledgement) {
+            return false;
+        }
+        acknowledged = true;
+        return true;
+    }
+
+    ReplacementPlan plan() {
+        return Objects.requireNonNull(run.entry().replacement(), "The checkpoint has no replacement plan");
+    }
+
+    private void setPlan(ReplacementPlan plan) {
+        run.updateCheckpoint(checkpoint -> checkpoint.replacing(plan));
     }
 
     private boolean before(Phase phase) {
@@ -150,10 +177,10 @@ final class MemberReplacement {
      * start, so another one has to take its place.
      */
     private void startOverIfRemoved() throws Unfinished, InterruptedException {
-        if (before(Phase.ADD) || !situation().newMemberWasRemoved(run.plan())) {
+        if (before(Phase.ADD) || !situation().newMemberWasRemoved(plan())) {
             return;
         }
-        run.setPlan(run.plan().withAdded(null));
+        setPlan(plan().withAdded(null));
         onceWritten(
                 Phase.REMOVE,
                 "somebody removed " + run.node().label() + " while it was joining, so another member is added");
@@ -165,7 +192,7 @@ final class MemberReplacement {
      * then goes on with that member.
      */
     private boolean newMemberHasStarted() throws Unfinished, InterruptedException {
-        Optional<Member> started = situation().newMember(run.plan()).filter(Member::started);
+        Optional<Member> started = situation().newMember(plan()).filter(Member::started);
         started.ifPresent(member -> run.say(
                 member.label() + " has already taken the place of the dead member, so its data stays where it is"));
         return started.isPresent();
@@ -181,7 +208,7 @@ final class MemberReplacement {
 
     /** Removes the dead member. The gates were checked right before this, so the others can do without it. */
     private void removeDeadMember() throws Unfinished, InterruptedException {
-        ReplacementPlan plan = run.plan();
+        ReplacementPlan plan = plan();
         try {
             // A boot or the rescue timer may have started it again, with the old data.
             deps.unit().stop(SafeStop.STOP_TIMEOUT);
@@ -239,8 +266,8 @@ final class MemberReplacement {
         List<Member> down = new ArrayList<>();
         onceWritten(Phase.ADD, "adding this node to the cluster");
         until("this node is on the member list", () -> {
-            Situation now = situation();
-            Optional<Member> there = now.newMember(run.plan());
+            ReplacementContext now = situation();
+            Optional<Member> there = now.newMember(plan());
             Member added;
             if (there.isPresent()) {
                 added = there.get();
@@ -250,14 +277,14 @@ final class MemberReplacement {
                 try {
                     added = etcd.ask(CALL_TIMEOUT, (member, deadline) -> member.addMember(urls, learner, deadline));
                 } catch (EtcdException e) {
-                    down.addAll(situation().votersBlockingAdd(run.plan()));
+                    down.addAll(situation().votersBlockingAdd(plan()));
                     if (down.isEmpty()) {
                         throw e;
                     }
                     return;
                 }
             }
-            run.setPlan(run.plan().withAdded(added.id().hex()));
+            setPlan(plan().withAdded(added.id().hex()));
             run.becomes(added.id());
             onceWritten(
                     Phase.ADD, "this node was added as " + run.node().label() + (added.learner() ? ", a learner" : ""));
@@ -350,7 +377,7 @@ final class MemberReplacement {
                     run.node().label() + " has joined, but is not healthy: " + Gate.summary(closed) + GOES_ON, closed);
         }
         // A learner refuses to hash its keys.
-        return run.plan().staysLearner()
+        return plan().staysLearner()
                 ? finish(
                         OperationState.SUCCEEDED,
                         " and is a learner, as that was; to make it a voter: etcdctl member promote "
@@ -384,7 +411,8 @@ final class MemberReplacement {
                             + "; to compare them by hand: " + COMPARE_BY_HAND);
         }
         String difference = ((Outcome.Different) outcome).words();
-        while (!run.askForAcknowledgement()) {
+        awaitingAcknowledgement = true;
+        while (!acknowledged) {
             run.say(difference + "; find out why before you restart or remove any member: " + COMPARE_BY_HAND
                     + "; until then the disruption record blocks all restarts; to keep all members as they are and"
                     + " allow restarts again: etcd-agentctl cancel "
@@ -424,7 +452,7 @@ final class MemberReplacement {
     private OperationResult finish(OperationState state, String outcome) {
         List<Path> kept = keptData();
         String words = run.node().label() + " has replaced "
-                + run.plan().removed().map(id -> "member " + id.hex()).orElse("a member that had already been removed")
+                + plan().removed().map(id -> "member " + id.hex()).orElse("a member that had already been removed")
                 + outcome
                 + kept.stream().map(path -> "; the old data is kept: " + path).collect(Collectors.joining())
                 + "; the snapshot taken before is kept: " + data.snapshot(run.id())
@@ -463,13 +491,13 @@ final class MemberReplacement {
     }
 
     /** This node's member, and the cluster as the others see it now, confirmed by a quorum. */
-    private Situation situation() throws Unfinished, InterruptedException {
+    private ReplacementContext situation() throws Unfinished, InterruptedException {
         Deadline deadline = patience();
         while (true) {
             ClusterView cluster = deps.cluster();
             Optional<ConfiguredMember> configured = deps.configured().get();
             if (configured.isPresent() && cluster.members().isPresent() && !cluster.isListStale()) {
-                return new Situation(configured.get(), cluster);
+                return new ReplacementContext(configured.get(), cluster);
             }
             if (deadline.passed()) {
                 throw new Unfinished("the other members return no member list that a quorum confirms");

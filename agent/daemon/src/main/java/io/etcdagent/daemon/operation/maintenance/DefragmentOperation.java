@@ -1,9 +1,17 @@
-package io.etcdagent.daemon.operation;
+package io.etcdagent.daemon.operation.maintenance;
 
 import io.etcdagent.daemon.etcd.EtcdConnection;
 import io.etcdagent.daemon.etcd.EtcdException;
 import io.etcdagent.daemon.etcd.MemberStatus;
 import io.etcdagent.daemon.gates.Gate;
+import io.etcdagent.daemon.operation.LocalNode;
+import io.etcdagent.daemon.operation.MemberStart;
+import io.etcdagent.daemon.operation.Operation;
+import io.etcdagent.daemon.operation.OperationAbortedException;
+import io.etcdagent.daemon.operation.OperationGates;
+import io.etcdagent.daemon.operation.OperationResult;
+import io.etcdagent.daemon.operation.OperationRun;
+import io.etcdagent.daemon.operation.SafeStop;
 import io.etcdagent.protocol.FileSize;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.OperationState;
@@ -26,14 +34,23 @@ final class DefragmentOperation extends Operation {
 
     private static final Duration STATUS_TIMEOUT = Duration.ofSeconds(5);
 
-    private final SafeStop stop = new SafeStop(run);
+    private final OperationGates gates;
+    private final SafeStop stop;
 
-    DefragmentOperation(OperationRun run) {
+    DefragmentOperation(OperationRun run, OperationGates gates) {
         super(run);
+        this.gates = gates;
+        this.stop = new SafeStop(run, gates);
     }
 
     @Override
-    OperationResult run() throws InterruptedException {
+    protected OperationResult dryRun() {
+        run.events().enter(Phase.CHECK, "checking the gates for a dry run");
+        return endOfDryRun(gates.dryRun(run.request()));
+    }
+
+    @Override
+    protected OperationResult run() throws InterruptedException {
         try {
             stop.joinQueue();
             stop.awaitGates();

@@ -1,4 +1,4 @@
-package io.etcdagent.daemon.operation;
+package io.etcdagent.daemon.operation.replace;
 
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
@@ -11,6 +11,7 @@ import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.gates.ConfiguredMember.Membership;
 import io.etcdagent.daemon.gates.RebuildGates.DataSource;
 import io.etcdagent.daemon.gates.RecoverGates.FailureCause;
+import io.etcdagent.daemon.operation.Dependencies;
 import io.etcdagent.datadir.wal.WalWrites;
 import io.etcdagent.protocol.DiagnosisId;
 import java.io.IOException;
@@ -20,16 +21,26 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /** What a recovery needs to know if the cluster that it joins was rebuilt on another node. */
-record RebuiltCluster(Dependencies deps, ClusterView cluster) {
+final class RebuiltCluster {
 
     private static final Logger log = LoggerFactory.getLogger(RebuiltCluster.class);
     private static final Duration CALL_TIMEOUT = Duration.ofSeconds(2);
+
+    private final Dependencies deps;
+    private final RestoredData restoredData;
+    private final String rebuildKey;
+
+    RebuiltCluster(Dependencies deps, RestoredData restoredData, String rebuildKey) {
+        this.deps = deps;
+        this.restoredData = restoredData;
+        this.rebuildKey = rebuildKey;
+    }
 
     /**
      * Whether this node is no member of the cluster, and has no data of it. This also recognizes a rebuilt cluster that
      * the agent belongs to already, because it had lost its own state.
      */
-    boolean excludesLocalNode() {
+    boolean excludesLocalNode(ClusterView cluster) {
         if (cluster.members().isEmpty() || cluster.isListStale()) {
             return false;
         }
@@ -38,13 +49,13 @@ record RebuiltCluster(Dependencies deps, ClusterView cluster) {
                         .get()
                         .filter(configured -> configured.findIn(list) instanceof Membership.Removed)
                         .isPresent()
-                && (hasForeignData()
-                        || (deps.repairs().restored().localClusterId().isEmpty()
-                                && readRecord().isPresent()));
+                && (hasForeignData(cluster)
+                        || (restoredData.localClusterId().isEmpty()
+                                && readRecord(cluster).isPresent()));
     }
 
-    private boolean hasForeignData() {
-        Optional<ClusterId> local = deps.repairs().restored().localClusterId();
+    private boolean hasForeignData(ClusterView cluster) {
+        Optional<ClusterId> local = restoredData.localClusterId();
         return local.isPresent() && !local.equals(cluster.members().map(MemberList::clusterId));
     }
 
@@ -52,8 +63,8 @@ record RebuiltCluster(Dependencies deps, ClusterView cluster) {
      * However intact the local data is, the new cluster cannot use it. Without a record, no rebuild has made that cluster,
      * so nobody has accepted the loss of this data: it may be an old snapshot that was restored by hand.
      */
-    FailureCause cause() {
-        if (readRecord().isEmpty() && hasForeignData()) {
+    FailureCause cause(ClusterView cluster) {
+        if (readRecord(cluster).isEmpty() && hasForeignData(cluster)) {
             return new FailureCause.OperatorDecision(
                     DiagnosisId.CLUSTER_REPLACED.wireName(),
                     "Cluster " + cluster.members().orElseThrow().clusterId().hex()
@@ -65,24 +76,26 @@ record RebuiltCluster(Dependencies deps, ClusterView cluster) {
                 "The cluster was rebuilt as "
                         + cluster.members().orElseThrow().clusterId().hex()
                         + ", which this node can only join as a new member."
-                        + newerDataWarning().map(warning -> " " + warning).orElse(""));
+                        + newerDataWarning(cluster)
+                                .map(warning -> " " + warning)
+                                .orElse(""));
     }
 
     /** Says that the local data is, or may be, newer than what the rebuild took; empty if it is not. */
-    Optional<String> newerDataWarning() {
-        RestoredData data = deps.repairs().restored();
-        DataSource local = data.source(Optional.empty());
-        if (!local.isReadable() || !hasForeignData()) {
+    Optional<String> newerDataWarning(ClusterView cluster) {
+
+        DataSource local = restoredData.source(Optional.empty());
+        if (!local.isReadable() || !hasForeignData(cluster)) {
             return Optional.empty();
         }
-        Optional<RebuildRecord> record = readRecord();
+        Optional<RebuildRecord> record = readRecord(cluster);
         if (record.isEmpty()) {
             return Optional.of("Cannot determine whether this node's old data (revision " + local.revision()
                     + ") has writes that the cluster lacks; keep the old data.");
         }
         long lostWrites = 0;
         try {
-            WalWrites wal = data.readWal();
+            WalWrites wal = restoredData.readWal();
             lostWrites = wal.count(record.get().index(), wal.commitIndex());
         } catch (IOException e) {
             log.warn("only the revision of the old data is compared: {}", e.toString());
@@ -96,8 +109,8 @@ record RebuiltCluster(Dependencies deps, ClusterView cluster) {
                 : Optional.empty();
     }
 
-    private Optional<RebuildRecord> readRecord() {
-        String key = deps.repairs().rebuildKey();
+    private Optional<RebuildRecord> readRecord(ClusterView cluster) {
+
         String clusterId = cluster.members().orElseThrow().clusterId().hex();
         for (MemberObservation member : cluster.observations()) {
             if (!member.isHealthy() || member.member().learner()) {
@@ -105,13 +118,13 @@ record RebuiltCluster(Dependencies deps, ClusterView cluster) {
             }
             try {
                 Optional<KeyValue> stored =
-                        deps.connections().to(member.endpoint().orElseThrow()).get(key, CALL_TIMEOUT);
+                        deps.connections().to(member.endpoint().orElseThrow()).get(rebuildKey, CALL_TIMEOUT);
                 return stored.isEmpty()
                         ? Optional.empty()
-                        : Optional.of(VersionedJson.read(stored.get().value(), RebuildRecord.class, key))
+                        : Optional.of(VersionedJson.read(stored.get().value(), RebuildRecord.class, rebuildKey))
                                 .filter(record -> record.clusterId().equals(clusterId));
             } catch (EtcdException | CoordinationException e) {
-                log.warn("cannot read {}: {}", key, e.getMessage());
+                log.warn("cannot read {}: {}", rebuildKey, e.getMessage());
             }
         }
         return Optional.empty();

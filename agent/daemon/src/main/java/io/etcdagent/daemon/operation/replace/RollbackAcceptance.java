@@ -1,4 +1,4 @@
-package io.etcdagent.daemon.operation;
+package io.etcdagent.daemon.operation.replace;
 
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
@@ -15,6 +15,8 @@ import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.etcd.MemberStatus;
 import io.etcdagent.daemon.etcd.Transaction;
+import io.etcdagent.daemon.operation.Dependencies;
+import io.etcdagent.daemon.operation.RequestRefused;
 import io.etcdagent.protocol.AcceptedRollback;
 import java.net.URI;
 import java.time.Duration;
@@ -30,7 +32,8 @@ import java.util.stream.Collectors;
  * Accepts a restore that was made without the agents, for all of them. It only voids what they remember of the past:
  * other live clusters are found by each check, and stay reported.
  */
-public record RollbackAcceptance(Dependencies deps, RollbackDetector detector, RolloutAborter rollouts) {
+public record RollbackAcceptance(
+        Dependencies deps, OtherClusters otherClusters, RollbackDetector detector, RolloutAborter rollouts) {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(5);
     private static final Duration PROBE_TIMEOUT = Duration.ofSeconds(2);
@@ -47,7 +50,7 @@ public record RollbackAcceptance(Dependencies deps, RollbackDetector detector, R
 
     /** Checks, records and applies the decision. A repeated request does no harm. */
     public AcceptedRollback accept(String requestedBy, String reason, boolean force) throws RequestRefused {
-        deps.repairs().clusters().scan();
+        otherClusters.scan();
         // The first check after a restart of etcd only learns which cluster answers at each address.
         deps.cluster();
         ClusterView cluster = deps.cluster();
@@ -75,7 +78,7 @@ public record RollbackAcceptance(Dependencies deps, RollbackDetector detector, R
                     reason);
             etcd.commit(Transaction.begin().put(detector.acceptanceKey(), VersionedJson.write(acceptance)), TIMEOUT);
             if (hasNewId) {
-                deps.repairs().clusters().moveTo(restored);
+                otherClusters.moveTo(restored);
             }
             detector.apply(acceptance);
             return new AcceptedRollback(

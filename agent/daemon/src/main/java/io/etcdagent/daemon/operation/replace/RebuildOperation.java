@@ -1,4 +1,4 @@
-package io.etcdagent.daemon.operation;
+package io.etcdagent.daemon.operation.replace;
 
 import io.etcdagent.daemon.cluster.OtherClusters;
 import io.etcdagent.daemon.coordination.CoordinationException;
@@ -13,10 +13,19 @@ import io.etcdagent.daemon.gates.NextStartGate;
 import io.etcdagent.daemon.gates.RebuildGates;
 import io.etcdagent.daemon.gates.RebuildGates.DataSource;
 import io.etcdagent.daemon.gates.RebuildGates.WalState;
-import io.etcdagent.daemon.operation.RebuildCheck.BeforeStop;
-import io.etcdagent.daemon.operation.RebuildCheck.Evidence;
-import io.etcdagent.daemon.operation.RebuildCheck.Parameters;
-import io.etcdagent.daemon.operation.RestoredData.Manifest;
+import io.etcdagent.daemon.operation.GateCheck;
+import io.etcdagent.daemon.operation.JournalException;
+import io.etcdagent.daemon.operation.MemberStart;
+import io.etcdagent.daemon.operation.Operation;
+import io.etcdagent.daemon.operation.OperationAbortedException;
+import io.etcdagent.daemon.operation.OperationEvents;
+import io.etcdagent.daemon.operation.OperationResult;
+import io.etcdagent.daemon.operation.OperationRun;
+import io.etcdagent.daemon.operation.SafeStop;
+import io.etcdagent.daemon.operation.replace.RebuildCheck.BeforeStop;
+import io.etcdagent.daemon.operation.replace.RebuildCheck.Evidence;
+import io.etcdagent.daemon.operation.replace.RebuildCheck.Parameters;
+import io.etcdagent.daemon.operation.replace.RestoredData.Manifest;
 import io.etcdagent.daemon.time.Deadline;
 import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.protocol.GateView;
@@ -62,8 +71,11 @@ final class RebuildOperation extends Operation {
             + " etcd 3.4.27 and 3.5.10), so revisions may repeat: restart every client that watches etcd, such as"
             + " kube-apiserver, all controllers and kubelets, Calico, Vitess and APISIX.";
 
-    private final RestoredData restored = deps.repairs().restored();
-    private final OtherClusters clusters = deps.repairs().clusters();
+    private final ReplacementProcedure procedure;
+    private final RebuildCheck check;
+    private final RestoredData restored;
+    private final OtherClusters clusters;
+    private final String rebuildKey;
 
     /** Those of the request. A resumed rebuild has them in its manifest. */
     private final Parameters parameters = new Parameters(
@@ -75,12 +87,23 @@ final class RebuildOperation extends Operation {
     /** What is wrong with the data; empty also until it is checked. */
     private Optional<String> damage = Optional.empty();
 
-    RebuildOperation(OperationRun run) {
+    RebuildOperation(
+            OperationRun run,
+            ReplacementProcedure procedure,
+            RebuildCheck check,
+            RestoredData restored,
+            OtherClusters clusters,
+            String rebuildKey) {
         super(run);
+        this.procedure = procedure;
+        this.check = check;
+        this.restored = restored;
+        this.clusters = clusters;
+        this.rebuildKey = rebuildKey;
     }
 
     @Override
-    OperationResult run() throws InterruptedException {
+    protected OperationResult run() throws InterruptedException {
         boolean resumed = run.entry().replacesMember();
         try {
             if (!resumed) {
@@ -92,7 +115,7 @@ final class RebuildOperation extends Operation {
             return makeCluster();
         } catch (OperationAbortedException e) {
             restored.drop();
-            OperationResult result = run.undoReplacement(e);
+            OperationResult result = procedure.undo(run, e);
             if (resumed && !result.unfinished()) {
                 // An earlier process of the agent may have armed it.
                 run.timerRenewal().disarm();
@@ -219,7 +242,7 @@ final class RebuildOperation extends Operation {
     private Evidence collectEvidence(Parameters requested, Optional<BeforeStop> beforeStop)
             throws InterruptedException {
         CompletableFuture<Evidence> evidence = new CompletableFuture<>();
-        run.call("check", () -> evidence.complete(new RebuildCheck(deps, requested).collect(beforeStop, damage)));
+        run.call("check", () -> evidence.complete(check.collect(requested, beforeStop, damage)));
         return evidence.join();
     }
 
@@ -308,10 +331,9 @@ final class RebuildOperation extends Operation {
         RebuildRecord record =
                 new RebuildRecord(run.node().cluster().hex(), manifest.sourceRevision(), manifest.sourceIndex());
         try {
-            deps.localMember()
-                    .commit(Transaction.begin().put(deps.repairs().rebuildKey(), VersionedJson.write(record)), CALL);
+            deps.localMember().commit(Transaction.begin().put(rebuildKey, VersionedJson.write(record)), CALL);
         } catch (EtcdException e) {
-            log.warn("cannot write {}: {}", deps.repairs().rebuildKey(), e.getMessage());
+            log.warn("cannot write {}: {}", rebuildKey, e.getMessage());
         }
     }
 
@@ -357,7 +379,7 @@ final class RebuildOperation extends Operation {
 
     /** Checks the gates, and reports what each member has and what would be done. */
     @Override
-    OperationResult dryRun() {
+    protected OperationResult dryRun() {
         try {
             return plan();
         } catch (InterruptedException e) {

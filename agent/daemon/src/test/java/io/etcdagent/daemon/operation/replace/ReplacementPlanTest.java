@@ -1,4 +1,4 @@
-package io.etcdagent.daemon.operation;
+package io.etcdagent.daemon.operation.replace;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
@@ -8,7 +8,7 @@ import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.gates.ConfiguredMember;
-import io.etcdagent.daemon.operation.ReplacementPlan.Situation;
+import io.etcdagent.daemon.operation.ReplacementPlan;
 import io.etcdagent.daemon.testing.SampleCluster;
 import io.etcdagent.daemon.testing.Seen;
 import java.net.URI;
@@ -36,7 +36,7 @@ class ReplacementPlanTest {
         assertPlan(none, none, others(), "it is off the list already");
         assertPlan(none, left, others(left(7, true)), "a learner is used");
         assertPlan(left, none, others(left(7, false)), "the vote of a voter that never joined is one less to lose");
-        Situation old = situation(left(7, false), versioned(2, "3.3.27"), versioned(3, "3.3.27"));
+        ReplacementContext old = situation(left(7, false), versioned(2, "3.3.27"), versioned(3, "3.3.27"));
         assertPlan(none, left, old, "no member can be a learner");
     }
 
@@ -48,7 +48,7 @@ class ReplacementPlanTest {
     }
 
     private static void assertPlan(
-            Optional<MemberId> removed, Optional<MemberId> added, Situation situation, String why) {
+            Optional<MemberId> removed, Optional<MemberId> added, ReplacementContext situation, String why) {
         assertEquals(removed, situation.plan().removed(), why);
         assertEquals(added, situation.plan().added(), why);
     }
@@ -71,7 +71,7 @@ class ReplacementPlanTest {
 
     @Test
     void theRemovedMemberIsStillListedUntilItIsNot() {
-        Situation before = others(Seen.silent(1));
+        ReplacementContext before = others(Seen.silent(1));
 
         assertEquals(Optional.of(Seen.id(1)), before.stillListed(before.plan()).map(Member::id));
         assertEquals(Optional.empty(), others().stillListed(before.plan()));
@@ -80,7 +80,7 @@ class ReplacementPlanTest {
 
     @Test
     void whatIsToGoNeverTakesThePlaceOfTheDeadMember() {
-        for (Situation before : List.of(others(Seen.silent(1)), others(left(7, false)))) {
+        for (ReplacementContext before : List.of(others(Seen.silent(1)), others(left(7, false)))) {
             assertEquals(Optional.empty(), before.newMember(before.plan()));
         }
     }
@@ -97,7 +97,7 @@ class ReplacementPlanTest {
 
     @Test
     void onlyWhoWasAddedCanHaveBeenTakenOff() {
-        Situation seen = others();
+        ReplacementContext seen = others();
         assertFalse(seen.newMemberWasRemoved(new ReplacementPlan(null, null, false)));
         assertTrue(seen.newMemberWasRemoved(new ReplacementPlan(null, Seen.id(4).hex(), false)));
         assertFalse(
@@ -126,7 +126,7 @@ class ReplacementPlanTest {
     @Test
     void itsOwnUrlsAreAllTold() {
         ConfiguredMember several = new ConfiguredMember("m1", List.of(peerUrl(1), peerUrl(9)), Optional.of(Seen.id(1)));
-        Situation situation = new Situation(several, Seen.by(1, Seen.silent(1), Seen.voter(2, 9)));
+        ReplacementContext situation = new ReplacementContext(several, Seen.by(1, Seen.silent(1), Seen.voter(2, 9)));
 
         assertEquals(
                 "m2=http://127.0.0.2:2380,m1=http://127.0.0.1:2380,m1=http://127.0.0.9:2380",
@@ -157,12 +157,12 @@ class ReplacementPlanTest {
         return situation(seen).initialCluster();
     }
 
-    private static Situation situation(MemberObservation... seen) {
-        return new Situation(M1, Seen.by(1, seen));
+    private static ReplacementContext situation(MemberObservation... seen) {
+        return new ReplacementContext(M1, Seen.by(1, seen));
     }
 
     /** These members, and the healthy members m2 and m3. */
-    private static Situation others(MemberObservation... first) {
+    private static ReplacementContext others(MemberObservation... first) {
         return situation(Stream.concat(Stream.of(first), Stream.of(Seen.voter(2, 9), Seen.voter(3, 9)))
                 .toArray(MemberObservation[]::new));
     }

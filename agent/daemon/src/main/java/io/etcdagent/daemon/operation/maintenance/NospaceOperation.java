@@ -1,7 +1,8 @@
-package io.etcdagent.daemon.operation;
+package io.etcdagent.daemon.operation.maintenance;
 
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
+import io.etcdagent.daemon.coordination.CoordinationException;
 import io.etcdagent.daemon.etcd.Alarm;
 import io.etcdagent.daemon.etcd.EtcdConnection;
 import io.etcdagent.daemon.etcd.EtcdException;
@@ -11,6 +12,11 @@ import io.etcdagent.daemon.etcd.MemberStatus;
 import io.etcdagent.daemon.etcd.Transaction;
 import io.etcdagent.daemon.gates.DiskSpaceGate;
 import io.etcdagent.daemon.gates.Gate;
+import io.etcdagent.daemon.gates.NospaceGates;
+import io.etcdagent.daemon.operation.Operation;
+import io.etcdagent.daemon.operation.OperationAbortedException;
+import io.etcdagent.daemon.operation.OperationResult;
+import io.etcdagent.daemon.operation.OperationRun;
 import io.etcdagent.daemon.time.Deadline;
 import io.etcdagent.protocol.FileSize;
 import io.etcdagent.protocol.GateId;
@@ -52,9 +58,9 @@ final class NospaceOperation extends Operation {
     /** The quota divided by this must be free afterwards, or the alarm would soon be back. */
     private static final int FREE_PART = 10;
 
-    private final EtcdFailover etcd = deps.repairs().etcd();
-    private final Dependencies.Storage storage = deps.repairs().storage();
-    private final String scratchKey = deps.repairs().scratchKey();
+    private final EtcdFailover etcd;
+    private final StorageLimits storage;
+    private final String scratchKey;
 
     /** The quota of this node's member, read when the operation begins; the others are assumed to have the same. */
     private OptionalLong quota = OptionalLong.empty();
@@ -62,12 +68,15 @@ final class NospaceOperation extends Operation {
     /** The failed disk space gates of the members that have to be defragmented, but were not. */
     private final List<GateView> withoutRoom = new ArrayList<>();
 
-    NospaceOperation(OperationRun run) {
+    NospaceOperation(OperationRun run, EtcdFailover etcd, StorageLimits storage, String scratchKey) {
         super(run);
+        this.etcd = etcd;
+        this.storage = storage;
+        this.scratchKey = scratchKey;
     }
 
     @Override
-    OperationResult run() throws InterruptedException {
+    protected OperationResult run() throws InterruptedException {
         try {
             run.begin(Phase.CHECK, "checking the gates");
             ClusterView before = lookOrRefuse();
@@ -93,7 +102,7 @@ final class NospaceOperation extends Operation {
 
     /** Reports what would be done and which gates are closed. Changes nothing. */
     @Override
-    OperationResult dryRun() {
+    protected OperationResult dryRun() {
         run.events().enter(Phase.CHECK, "checking the gates for a dry run");
         try {
             tellPlan(lookOrRefuse());
@@ -107,7 +116,20 @@ final class NospaceOperation extends Operation {
     // ---- gates ----
 
     private List<GateView> closedGates(ClusterView cluster) {
-        return Gate.failed(deps.gates().beforeClearingNospace(cluster));
+        return Gate.failed(NospaceGates.check(new NospaceGates.NospaceContext(
+                cluster,
+                cluster.servingVoters().isEmpty() ? Optional.empty() : lockQueue(),
+                deps.gates().recordState(cluster, disruption -> false))));
+    }
+
+    private Optional<List<String>> lockQueue() {
+        try {
+            return Optional.of(deps.lock().queue().places().stream()
+                    .map(deps.lock()::describe)
+                    .toList());
+        } catch (CoordinationException e) {
+            return Optional.empty();
+        }
     }
 
     private ClusterView lookOrRefuse() throws OperationAbortedException {

@@ -1,4 +1,4 @@
-package io.etcdagent.daemon.operation;
+package io.etcdagent.daemon.operation.replace;
 
 import static io.etcdagent.daemon.testing.SampleCluster.id;
 import static io.etcdagent.daemon.testing.SampleCluster.member;
@@ -10,6 +10,7 @@ import io.etcdagent.daemon.cluster.ClusterView.OtherCluster;
 import io.etcdagent.daemon.cluster.Liveness;
 import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.etcd.MemberList;
+import io.etcdagent.daemon.operation.RequestRefused;
 import io.etcdagent.daemon.testing.SampleCluster;
 import io.etcdagent.daemon.testing.Seen;
 import java.time.Duration;

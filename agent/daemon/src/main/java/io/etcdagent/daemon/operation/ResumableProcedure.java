@@ -1,0 +1,24 @@
+package io.etcdagent.daemon.operation;
+
+import io.etcdagent.daemon.coordination.CoordinationException;
+import java.util.Optional;
+
+/**
+ * A procedure that replaces the local member. Past its point of no return it cannot be undone, so the engine resumes
+ * it after a failure or an agent restart by passing the stored checkpoint to {@link #create}.
+ */
+public interface ResumableProcedure extends Procedure {
+
+    /** Returns what an operation past its point of no return is waiting for, or empty if it can be resumed now. */
+    Optional<PendingWork> resumeBlocker(JournalEntry checkpoint);
+
+    /** Returns the node on which an interrupted operation is resumed. Its member may no longer exist. */
+    LocalNode resumedNode(JournalEntry checkpoint);
+
+    /**
+     * Cleans up after an operation that ended without changing anything. Does not wait for the member to be healthy.
+     *
+     * @throws CoordinationException if the disruption record cannot be read or removed
+     */
+    void cleanUp(JournalEntry checkpoint) throws CoordinationException, JournalException;
+}

@@ -1,0 +1,60 @@
+package io.etcdagent.daemon.operation.maintenance;
+
+import io.etcdagent.daemon.gates.DiskSpaceGate;
+import io.etcdagent.daemon.gates.Gate;
+import io.etcdagent.daemon.gates.StopGates;
+import io.etcdagent.daemon.operation.Dependencies;
+import io.etcdagent.daemon.operation.GateCheck;
+import io.etcdagent.daemon.operation.LocalNode;
+import io.etcdagent.daemon.operation.Operation;
+import io.etcdagent.daemon.operation.OperationGates;
+import io.etcdagent.daemon.operation.OperationRun;
+import io.etcdagent.daemon.operation.Procedure;
+import io.etcdagent.protocol.GateId;
+import io.etcdagent.protocol.OperationKind;
+import java.util.Optional;
+import java.util.Set;
+import java.util.TreeSet;
+import java.util.function.Supplier;
+
+/** Plugs {@link DefragmentOperation} into the engine. */
+public final class DefragmentProcedure implements Procedure {
+
+    private final Supplier<Optional<LocalNode>> node;
+    private final OperationGates gates;
+
+    /** Creates the procedure, whose gates are the stop gates and a check of the free disk space. */
+    public DefragmentProcedure(Dependencies deps, StorageLimits storage) {
+        this.node = deps.node();
+        this.gates = deps.gates()
+                .withExtraGate((cluster, overrides) -> DiskSpaceGate.checkLocalMember(
+                        cluster, storage.localFree().get(), overrides));
+    }
+
+    @Override
+    public OperationKind kind() {
+        return OperationKind.DEFRAGMENT;
+    }
+
+    @Override
+    public Optional<LocalNode> localNode() {
+        return node.get();
+    }
+
+    @Override
+    public Set<GateId> overridableGates() {
+        Set<GateId> names = new TreeSet<>(Gate.overridable(StopGates.GATES));
+        names.add(GateId.DISK_SPACE);
+        return GateCheck.overridableWithStartGates(names);
+    }
+
+    @Override
+    public Optional<OperationGates> admissionGates() {
+        return Optional.of(gates);
+    }
+
+    @Override
+    public Operation create(OperationRun run) {
+        return new DefragmentOperation(run, gates);
+    }
+}

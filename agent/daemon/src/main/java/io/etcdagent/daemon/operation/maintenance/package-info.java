@@ -1,0 +1,8 @@
+/**
+ * Operations that shrink etcd's database file without stopping etcd: {@link DefragmentOperation} for the local member,
+ * and {@link NospaceOperation} for a cluster with a NOSPACE alarm.
+ */
+@NullMarked
+package io.etcdagent.daemon.operation.maintenance;
+
+import org.jspecify.annotations.NullMarked;

@@ -1,0 +1,111 @@
+package io.etcdagent.daemon.operation.replace;
+
+import io.etcdagent.daemon.cluster.OtherClusters;
+import io.etcdagent.daemon.cluster.RollbackDetector.HighWater;
+import io.etcdagent.daemon.coordination.DisruptionRecord;
+import io.etcdagent.daemon.coordination.Keys;
+import io.etcdagent.daemon.etcd.ClusterId;
+import io.etcdagent.daemon.etcd.EtcdException;
+import io.etcdagent.daemon.etcd.MemberId;
+import io.etcdagent.daemon.gates.Gate;
+import io.etcdagent.daemon.gates.RebuildGates;
+import io.etcdagent.daemon.operation.Dependencies;
+import io.etcdagent.daemon.operation.GateCheck;
+import io.etcdagent.daemon.operation.JournalEntry;
+import io.etcdagent.daemon.operation.LocalNode;
+import io.etcdagent.daemon.operation.Operation;
+import io.etcdagent.daemon.operation.OperationGates;
+import io.etcdagent.daemon.operation.OperationRun;
+import io.etcdagent.daemon.operation.PendingWork;
+import io.etcdagent.protocol.GateId;
+import io.etcdagent.protocol.OperationKind;
+import java.time.Duration;
+import java.util.Optional;
+import java.util.Set;
+import java.util.function.Function;
+import java.util.function.Supplier;
+
+/** Plugs {@link RebuildOperation} into the engine. */
+public final class RebuildProcedure extends ReplacementProcedure {
+
+    private static final Duration READ_TIMEOUT = Duration.ofSeconds(5);
+
+    private final OtherClusters otherClusters;
+    private final RebuildCheck check;
+    private final String rebuildKey;
+
+    /**
+     * Creates the procedure.
+     *
+     * @param configuredNode supplies this node according to etcd's settings
+     * @param highWater returns the highest log position that this agent has recorded for a cluster
+     */
+    public RebuildProcedure(
+            Dependencies deps,
+            RestoredData restoredData,
+            OtherClusters otherClusters,
+            Supplier<Optional<LocalNode>> configuredNode,
+            Function<ClusterId, HighWater> highWater,
+            Keys keys) {
+        super(deps, restoredData, configuredNode);
+        this.otherClusters = otherClusters;
+        this.check = new RebuildCheck(deps, restoredData, otherClusters, highWater, keys.spaceCheck());
+        this.rebuildKey = keys.rebuild();
+    }
+
+    @Override
+    public OperationKind kind() {
+        return OperationKind.REBUILD;
+    }
+
+    @Override
+    public Optional<LocalNode> localNode() {
+        return super.localNode().or(this::nodeWithoutCluster);
+    }
+
+    /** Returns a placeholder node for a host that has lost all state of its cluster. */
+    private Optional<LocalNode> nodeWithoutCluster() {
+        return deps.configured()
+                .get()
+                .map(member ->
+                        new LocalNode(new ClusterId(0), member.lastKnownId().orElse(MemberId.NONE), member.name(), ""));
+    }
+
+    @Override
+    public Set<GateId> overridableGates() {
+        return GateCheck.overridableWithStartGates(Gate.overridable(RebuildGates.GATES));
+    }
+
+    @Override
+    public Optional<OperationGates> admissionGates() {
+        return Optional.empty();
+    }
+
+    @Override
+    public Operation create(OperationRun run) {
+        return new RebuildOperation(run, this, check, restoredData, otherClusters, rebuildKey);
+    }
+
+    @Override
+    Optional<DisruptionRecord.Standing> readDisruption() {
+        // A rebuild writes no record, and has no quorum to read one.
+        return Optional.empty();
+    }
+
+    @Override
+    public Optional<PendingWork> resumeBlocker(JournalEntry checkpoint) {
+        if (!checkpoint.startBegan()) {
+            return Optional.empty();
+        }
+        try {
+            deps.localMember().linearizableRead(READ_TIMEOUT);
+            return Optional.empty();
+        } catch (EtcdException e) {
+            // If the restored data is corrupt, etcd never serves it, so another rebuild must still be accepted.
+            return Optional.of(new PendingWork.NotBack("rebuild " + checkpoint.operation()
+                    + " waits until etcd serves the new data: " + e.getMessage()
+                    + "; see why it does not: etcd-agentctl diagnose; to use other data: etcd-agentctl rebuild"
+                    + " --backup FILE"));
+        }
+    }
+}

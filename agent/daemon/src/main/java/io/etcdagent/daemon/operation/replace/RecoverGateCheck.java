@@ -1,0 +1,150 @@
+package io.etcdagent.daemon.operation.replace;
+
+import io.etcdagent.daemon.cluster.ClusterView;
+import io.etcdagent.daemon.cluster.HealthObservation;
+import io.etcdagent.daemon.coordination.RestartLock;
+import io.etcdagent.daemon.etcd.MemberId;
+import io.etcdagent.daemon.etcd.MemberStatus;
+import io.etcdagent.daemon.gates.Gate;
+import io.etcdagent.daemon.gates.NextStartGate;
+import io.etcdagent.daemon.gates.RecoverGates;
+import io.etcdagent.daemon.gates.RecoverGates.FailureCause;
+import io.etcdagent.daemon.gates.StopGates.LockState;
+import io.etcdagent.daemon.gates.StopGates.RecordState;
+import io.etcdagent.daemon.operation.Dependencies;
+import io.etcdagent.daemon.operation.GateCheck;
+import io.etcdagent.daemon.operation.LocalNode;
+import io.etcdagent.daemon.operation.OperationGates;
+import io.etcdagent.daemon.operation.OperationRun;
+import io.etcdagent.daemon.unit.UnitException;
+import io.etcdagent.protocol.DiagnosisReport;
+import io.etcdagent.protocol.DiagnosisReport.FindingView;
+import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.OperationRequest;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Optional;
+import org.jspecify.annotations.Nullable;
+
+/** Evaluates the gates of one recovery. Not thread-safe. */
+final class RecoverGateCheck implements OperationGates {
+
+    private final Dependencies deps;
+    private final GateCheck coordination;
+    private final MemberData memberData;
+    private final RebuiltCluster rebuiltCluster;
+
+    /** Diagnosed only once under the lock, because stopping etcd would change the diagnosis. */
+    private @Nullable FailureCause failureCause;
+
+    RecoverGateCheck(Dependencies deps, MemberData memberData, RebuiltCluster rebuiltCluster) {
+        this.deps = deps;
+        this.coordination = deps.gates();
+        this.memberData = memberData;
+        this.rebuiltCluster = rebuiltCluster;
+    }
+
+    /** Sets the cause that {@link #underLock} uses instead of a diagnosis. */
+    void setFailureCause(FailureCause failureCause) {
+        this.failureCause = failureCause;
+    }
+
+    @Override
+    public List<GateView> dryRun(OperationRequest request) {
+        HealthObservation observation = deps.freshLook().get();
+        ClusterView cluster = observation.cluster();
+        Optional<String> deadId = deadMemberId(cluster);
+        LockState lockState = coordination.lockState(cluster);
+        // A recovery takes over an existing record of its own member, so that record does not block it.
+        RecordState recordState = coordination.recordState(
+                cluster, disruption -> deadId.isPresent() && deadId.get().equals(disruption.memberId()));
+        return evaluate(request, observation, lockState, recordState, diagnose(observation));
+    }
+
+    @Override
+    public List<GateView> underLock(OperationRun run, RestartLock.Claim claim, boolean recordWritten) {
+        HealthObservation observation = deps.freshLook().get();
+        LockState lockState = coordination.heldLockState(claim);
+        RecordState recordState = coordination.recordStateUnderLock(run, recordWritten, run.node()::owns);
+        if (failureCause == null) {
+            failureCause = diagnose(observation);
+        }
+        return evaluate(run.request(), observation, lockState, recordState, failureCause);
+    }
+
+    /**
+     * Evaluates the gates in a rebuilt cluster that the agent has not switched to yet. That cluster's lock and
+     * disruption record are checked after the switch.
+     */
+    List<GateView> beforeJoining(OperationRequest request, ClusterView rebuilt, FailureCause cause) {
+        HealthObservation local = deps.freshLook().get();
+        if (local.unit().isPresent() && !local.unit().get().isDown()) {
+            return List.of(RecoverGates.failStillInOldCluster(
+                    deps.unit().manualCommands().unit()));
+        }
+        HealthObservation observation =
+                new HealthObservation(rebuilt, local.unit(), local.unitFailure(), local.observedAt());
+        return evaluate(request, observation, new LockState.Free(), new RecordState.None(), cause);
+    }
+
+    private List<GateView> evaluate(
+            OperationRequest request,
+            HealthObservation observation,
+            LockState lockState,
+            RecordState recordState,
+            FailureCause cause) {
+        String deadId = deadMemberId(observation.cluster()).orElse("unknown");
+        long maxDbSize = observation
+                .cluster()
+                .statuses()
+                .mapToLong(MemberStatus::dbSize)
+                .max()
+                .orElse(0);
+        List<GateView> gates = new ArrayList<>(Gate.check(
+                RecoverGates.GATES,
+                new RecoverGates.RecoverContext(
+                        observation,
+                        lockState,
+                        recordState,
+                        deps.configured().get(),
+                        joinBlocker(),
+                        memberData.state(deadId, maxDbSize),
+                        cause,
+                        deps.unit().manualCommands()),
+                GateCheck.overrides(request)));
+        gates.add(NextStartGate.checkReplacement(deps.preflight().get(), OperationKind.RECOVER));
+        return gates;
+    }
+
+    private Optional<String> deadMemberId(ClusterView cluster) {
+        return LocalNode.memberId(deps.configured().get(), cluster).map(MemberId::hex);
+    }
+
+    private Optional<String> joinBlocker() {
+        try {
+            return deps.unit().joinSettings().blocker();
+        } catch (UnitException e) {
+            return Optional.of("its unit could not be checked: " + e.getMessage());
+        }
+    }
+
+    private FailureCause diagnose(HealthObservation observation) {
+        if (rebuiltCluster.excludesLocalNode(observation.cluster())) {
+            return rebuiltCluster.cause(observation.cluster());
+        }
+        DiagnosisReport report = deps.diagnosis().apply(observation);
+        return report.findings().isEmpty()
+                ? new FailureCause.Unknown(report.summary() + " Its log shows no known error.")
+                : toFailureCause(report.findings().get(0));
+    }
+
+    private static FailureCause toFailureCause(FindingView finding) {
+        String steps = String.join("; ", finding.nextSteps());
+        return switch (finding.recovery()) {
+            case RECOMMENDED -> new FailureCause.RepairedByRecovery(finding.id(), finding.diagnosis());
+            case OPERATOR_DECISION -> new FailureCause.OperatorDecision(finding.id(), finding.diagnosis(), steps);
+            case NOT_RECOMMENDED -> new FailureCause.NotRepairedByRecovery(finding.id(), finding.diagnosis(), steps);
+        };
+    }
+}

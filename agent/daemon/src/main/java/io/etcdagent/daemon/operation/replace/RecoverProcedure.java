@@ -1,0 +1,138 @@
+package io.etcdagent.daemon.operation.replace;
+
+import io.etcdagent.daemon.cluster.ClusterView;
+import io.etcdagent.daemon.cluster.OtherClusters;
+import io.etcdagent.daemon.coordination.CoordinationException;
+import io.etcdagent.daemon.coordination.DisruptionRecord;
+import io.etcdagent.daemon.coordination.Keys;
+import io.etcdagent.daemon.etcd.EtcdFailover;
+import io.etcdagent.daemon.etcd.Member;
+import io.etcdagent.daemon.gates.Gate;
+import io.etcdagent.daemon.gates.RecoverGates;
+import io.etcdagent.daemon.operation.Dependencies;
+import io.etcdagent.daemon.operation.GateCheck;
+import io.etcdagent.daemon.operation.JournalEntry;
+import io.etcdagent.daemon.operation.LocalNode;
+import io.etcdagent.daemon.operation.Operation;
+import io.etcdagent.daemon.operation.OperationGates;
+import io.etcdagent.daemon.operation.OperationRun;
+import io.etcdagent.daemon.operation.PendingWork;
+import io.etcdagent.daemon.operation.ReplacementPlan;
+import io.etcdagent.protocol.GateId;
+import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.Phase;
+import java.util.List;
+import java.util.Optional;
+import java.util.Set;
+import java.util.function.Supplier;
+
+/** Plugs {@link RecoverOperation} into the engine. */
+public final class RecoverProcedure extends ReplacementProcedure {
+
+    private final EtcdFailover etcd;
+    private final MemberData memberData;
+    private final OtherClusters otherClusters;
+    private final RebuiltCluster rebuiltCluster;
+
+    /**
+     * Creates the procedure.
+     *
+     * @param etcd the cluster, reached through the other members first
+     * @param configuredNode supplies this node according to etcd's settings
+     */
+    public RecoverProcedure(
+            Dependencies deps,
+            EtcdFailover etcd,
+            MemberData memberData,
+            RestoredData restoredData,
+            OtherClusters otherClusters,
+            Supplier<Optional<LocalNode>> configuredNode,
+            Keys keys) {
+        super(deps, restoredData, configuredNode);
+        this.etcd = etcd;
+        this.memberData = memberData;
+        this.otherClusters = otherClusters;
+        this.rebuiltCluster = new RebuiltCluster(deps, restoredData, keys.rebuild());
+    }
+
+    @Override
+    public OperationKind kind() {
+        return OperationKind.RECOVER;
+    }
+
+    @Override
+    public Set<GateId> overridableGates() {
+        return GateCheck.overridableWithStartGates(Gate.overridable(RecoverGates.GATES));
+    }
+
+    @Override
+    public Optional<OperationGates> admissionGates() {
+        // Only the operation can evaluate the gates in a rebuilt cluster.
+        return otherClusters.findRebuiltCluster().isPresent() ? Optional.empty() : Optional.of(newGateCheck());
+    }
+
+    @Override
+    public Operation create(OperationRun run) {
+        return new RecoverOperation(
+                run,
+                this,
+                newGateCheck(),
+                new MemberReplacement(run, etcd, memberData),
+                memberData,
+                otherClusters,
+                rebuiltCluster);
+    }
+
+    private RecoverGateCheck newGateCheck() {
+        return new RecoverGateCheck(deps, memberData, rebuiltCluster);
+    }
+
+    @Override
+    Optional<DisruptionRecord.Standing> readDisruption() throws CoordinationException {
+        return deps.record().read();
+    }
+
+    @Override
+    public Optional<PendingWork> resumeBlocker(JournalEntry checkpoint) {
+        otherClusters.followRebuiltCluster();
+        ClusterView cluster = deps.cluster();
+        if (cluster.isListStale()) {
+            // The quorum may be permanently lost, so a rebuild must still be accepted.
+            return Optional.of(new PendingWork.NotBack("recovery " + checkpoint.operation()
+                    + " waits for a quorum; if that is lost for good, see: etcd-agentctl rebuild --dry-run; for its"
+                    + " --backup there is a snapshot from before the recovery: "
+                    + memberData.snapshot(checkpoint.operation())));
+        }
+        return suspension(checkpoint, cluster);
+    }
+
+    /**
+     * Returns what a suspended recovery is waiting for, or empty if it can continue. While suspended it must not take
+     * the disruption record again, because the recovery of the other member needs the record.
+     */
+    private Optional<PendingWork> suspension(JournalEntry checkpoint, ClusterView cluster) {
+        ReplacementPlan plan = checkpoint.replacement();
+        if (checkpoint.phase() != Phase.ADD || plan == null) {
+            return Optional.empty();
+        }
+        List<Member> downVoters = deps.configured()
+                .get()
+                .map(configured -> new ReplacementContext(configured, cluster).votersBlockingAdd(plan))
+                .orElse(List.of());
+        try {
+            if (downVoters.isEmpty() || ownsDisruption(checkpoint)) {
+                return Optional.empty();
+            }
+            return Optional.of(new PendingWork.NotBack(
+                    "recovery " + checkpoint.operation() + ": " + MemberReplacement.describeSuspension(downVoters)));
+        } catch (CoordinationException e) {
+            return Optional.of(
+                    new PendingWork.NotBack("recovery " + checkpoint.operation() + " waits: " + e.getMessage()));
+        }
+    }
+
+    private boolean ownsDisruption(JournalEntry checkpoint) throws CoordinationException {
+        Optional<DisruptionRecord.Standing> stored = readDisruption();
+        return stored.isPresent() && stored.get().disruption().operation().equals(checkpoint.operation());
+    }
+}

@@ -1,0 +1,100 @@
+package io.etcdagent.daemon.operation.replace;
+
+import io.etcdagent.daemon.coordination.CoordinationException;
+import io.etcdagent.daemon.coordination.DisruptionRecord;
+import io.etcdagent.daemon.etcd.ClusterId;
+import io.etcdagent.daemon.etcd.MemberId;
+import io.etcdagent.daemon.gates.ConfiguredMember;
+import io.etcdagent.daemon.operation.Dependencies;
+import io.etcdagent.daemon.operation.HarmfulStartException;
+import io.etcdagent.daemon.operation.JournalEntry;
+import io.etcdagent.daemon.operation.JournalException;
+import io.etcdagent.daemon.operation.LocalNode;
+import io.etcdagent.daemon.operation.OperationAbortedException;
+import io.etcdagent.daemon.operation.OperationResult;
+import io.etcdagent.daemon.operation.OperationRun;
+import io.etcdagent.daemon.operation.ResumableProcedure;
+import io.etcdagent.daemon.unit.UnitException;
+import io.etcdagent.protocol.OperationState;
+import io.etcdagent.protocol.Phase;
+import java.util.Optional;
+import java.util.function.Supplier;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/** The behavior that recovery and rebuild have in common. */
+abstract class ReplacementProcedure implements ResumableProcedure {
+
+    private static final Logger log = LoggerFactory.getLogger(ReplacementProcedure.class);
+
+    final Dependencies deps;
+    final RestoredData restoredData;
+    private final Supplier<Optional<LocalNode>> configuredNode;
+
+    ReplacementProcedure(Dependencies deps, RestoredData restoredData, Supplier<Optional<LocalNode>> configuredNode) {
+        this.deps = deps;
+        this.restoredData = restoredData;
+        this.configuredNode = configuredNode;
+    }
+
+    /** Returns the node according to etcd's settings, even if its member is dead or has been removed. */
+    @Override
+    public Optional<LocalNode> localNode() {
+        return configuredNode.get();
+    }
+
+    @Override
+    public LocalNode resumedNode(JournalEntry checkpoint) {
+        Optional<LocalNode> node = configuredNode.get();
+        return new LocalNode(
+                node.map(LocalNode::cluster).orElseGet(() -> ClusterId.parse(checkpoint.clusterId())),
+                MemberId.parse(checkpoint.memberId()),
+                deps.configured().get().map(ConfiguredMember::name).orElse("this node's member"),
+                node.map(LocalNode::host).orElse(""));
+    }
+
+    /** Returns the disruption record that {@link #cleanUp} removes if it belongs to the operation. */
+    abstract Optional<DisruptionRecord.Standing> readDisruption() throws CoordinationException;
+
+    @Override
+    public void cleanUp(JournalEntry checkpoint) throws CoordinationException, JournalException {
+        Optional<DisruptionRecord.Standing> stored = readDisruption();
+        restoredData.drop();
+        if (checkpoint.phase().compareTo(Phase.ARM_TIMER) >= 0) {
+            try {
+                deps.unit().rescueTimer().disarm();
+                if (checkpoint.replacesMember()) {
+                    // Otherwise the join settings belong to a previous recovery, which still needs them.
+                    deps.unit().joinSettings().clear();
+                }
+            } catch (UnitException e) {
+                log.warn("{}", e.getMessage());
+            }
+        }
+        if (stored.isPresent() && stored.get().disruption().operation().equals(checkpoint.operation())) {
+            deps.record().clear(stored.get().token());
+        }
+        deps.journal().write(checkpoint.undone(OperationState.FAILED));
+        log.warn(
+                "Operation {} on member {} ended without changing anything. To retry, run: etcd-agentctl {}",
+                checkpoint.operation(),
+                checkpoint.memberId(),
+                checkpoint.kind().wireName());
+    }
+
+    /** Undoes an operation before its point of no return, and starts etcd again if it was running before. */
+    OperationResult undo(OperationRun run, OperationAbortedException reason) {
+        if (run.entry().mayHaveStopped() && !run.wasKeptDown()) {
+            try {
+                deps.starter().start();
+            } catch (HarmfulStartException e) {
+                run.say("etcd was not started again. " + e.getMessage());
+            } catch (UnitException e) {
+                // systemd may still stop the unit. Crash recovery undoes the rest once a start is accepted.
+                return reason.toResult(kind())
+                        .withPendingCleanup("etcd could not be started again yet: " + e.getMessage());
+            }
+        }
+        return run.undo(reason);
+    }
+}
