@@ -158,7 +158,7 @@ final class Agent implements AutoCloseable {
         LongSupplier nanoClock = time::nanos;
 
         // Only one agent at a time can have the state directory.
-        state = StateDirectory.take(config.stateDirectory());
+        state = StateDirectory.lock(config.stateDirectory());
         Path directory = state.path();
         unit = platform.unit(config, state);
         journal = platform.journal(state);
@@ -175,7 +175,7 @@ final class Agent implements AutoCloseable {
                 unit,
                 answering -> mismatch(Optional.of(answering)).isPresent(),
                 etcd.connections(),
-                config.keys().highWaters(),
+                config.keys().highWaterMarks(),
                 identity.host(),
                 time);
         unitHistory = new UnitHistory(directory, identity, memberCache, BootId::read, journal::lastOperation, time);
@@ -221,8 +221,7 @@ final class Agent implements AutoCloseable {
 
         // What the agents share in etcd, so that only one of them acts at a time.
         EtcdFailover cluster = etcd.throughOthers();
-        RestartLock lock =
-                new RestartLock(cluster, config.keys(), time, RestartLock.TIME_TO_LIVE, CALL, counters.lock());
+        RestartLock lock = new RestartLock(cluster, config.keys(), time, RestartLock.LEASE_TTL, CALL, counters.lock());
         DisruptionRecord record = new DisruptionRecord(cluster, config.keys(), CALL);
         shared = new SharedState(cluster, config.keys(), CALL, config.healthInterval(), time);
         String since = time.now().truncatedTo(ChronoUnit.SECONDS).toString();
@@ -384,7 +383,7 @@ final class Agent implements AutoCloseable {
                 "health", () -> health.timeSinceProgress().minus(config.healthInterval()),
                 "operation", operations::silence,
                 "rollout", rollouts::silence,
-                "registry", registry::silence);
+                "registry", registry::timeSinceProgress);
         return systemd.socket()
                 .map(socket -> new Watchdog(
                         new SystemdNotifier(socket, threads.eventLoop)::send,

@@ -12,7 +12,7 @@ import io.etcdagent.daemon.preflight.PreflightFinding;
 import io.etcdagent.daemon.preflight.PreflightReport;
 import io.etcdagent.daemon.storage.AtomicFile;
 import io.etcdagent.daemon.storage.DataDirectory;
-import io.etcdagent.daemon.storage.OpenedDirectory;
+import io.etcdagent.daemon.storage.SandboxMounts;
 import io.etcdagent.daemon.unit.EnvironmentFile;
 import io.etcdagent.daemon.unit.UnitException;
 import java.io.IOException;
@@ -196,7 +196,7 @@ public final class Main {
             new DataDirectory(
                             member.get().settings().dataDirectory().value(),
                             member.get().walDirectory())
-                    .pathsToWrite(user)
+                    .writablePaths(user)
                     .forEach(out::println);
             // The service may write to the state directory anyway.
             report.get()
@@ -277,11 +277,11 @@ public final class Main {
      * it starts. If a signal comes, the shutdown hook ends the process instead.
      */
     private void awaitReasonToRestart(ConfigReport report, Agent agent) throws InterruptedException {
-        Optional<OpenedDirectory> data = report.detected()
+        Optional<SandboxMounts> data = report.detected()
                 .member()
                 .filter(member -> environment.containsKey("NOTIFY_SOCKET"))
                 .map(member ->
-                        OpenedDirectory.now(member.settings().dataDirectory().value()));
+                        SandboxMounts.capture(member.settings().dataDirectory().value()));
         CountDownLatch never = new CountDownLatch(1);
         boolean provisional = report.provisional();
         while (provisional || data.isPresent()) {
@@ -297,7 +297,7 @@ public final class Main {
                     return;
                 }
             }
-            if (data.filter(OpenedDirectory::wasReplaced).isPresent() && !agent.isAtWork()) {
+            if (data.filter(SandboxMounts::wasReplaced).isPresent() && !agent.isAtWork()) {
                 log.warn("etcd's data directory was replaced after this agent started, and the agent may not write to"
                         + " the new one: exiting, so that systemd restarts it");
                 return;

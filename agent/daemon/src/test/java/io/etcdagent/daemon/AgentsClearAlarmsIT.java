@@ -236,7 +236,7 @@ final class AgentsClearAlarmsIT {
 
         member().disarm(alarmOf(agents.get(0), "NOSPACE"), SOON);
         LeaseId lease = member().grantLease(Duration.ofMinutes(10), SOON);
-        member().commit(Transaction.begin().put(keys.restartLockPlace(lease), "an operator", lease), SOON);
+        member().commit(Transaction.begin().put(keys.restartLockKey(lease), "an operator", lease), SOON);
         raise(alarmOf(agents.get(0), "NOSPACE"));
         assertRefusedBy("lock-free", clear(asked));
         member().revokeLease(lease, SOON);

@@ -116,8 +116,8 @@ public final class HealthApi implements AgentApi.Health {
                 report.cluster(),
                 report.members(),
                 report.node(),
-                cached.content() instanceof CachedDisruption.Content.Present present
-                        ? LockApi.toView(present.standing())
+                cached.state() instanceof CachedDisruption.State.Present present
+                        ? LockApi.toView(present.stored())
                         : null,
                 rollouts.active().orElse(null),
                 // The verdicts have their own reasons for other clusters.
@@ -198,30 +198,30 @@ public final class HealthApi implements AgentApi.Health {
      * other member may be stopped, so that is a reason to call the cluster degraded, even if all members are well.
      */
     static Optional<String> disruptionReason(CachedDisruption cached, Duration staleAfter) {
-        CachedDisruption.Content content = cached.content();
+        CachedDisruption.State content = cached.state();
         String ago = cached.age().toSeconds() + " s ago";
         String asOf = cached.failure()
                 .map(reason -> " (as of " + ago + "; now " + reason + ")")
                 .orElse("");
-        if (content instanceof CachedDisruption.Content.Present present) {
-            return Optional.of(describe(present.standing().disruption()) + asOf + ".");
+        if (content instanceof CachedDisruption.State.Present present) {
+            return Optional.of(describe(present.stored().disruption()) + asOf + ".");
         }
-        if (content instanceof CachedDisruption.Content.NotUnderstood unsupported) {
-            return Optional.of("A member may be down on purpose: " + unsupported.why() + asOf + ".");
+        if (content instanceof CachedDisruption.State.Unsupported unsupported) {
+            return Optional.of("A member may be down on purpose: " + unsupported.reason() + asOf + ".");
         }
         // One failed call says little: etcd is asked again at once, and the report shows the members' health anyway.
         if (cached.failure().isEmpty() || cached.age().compareTo(staleAfter) <= 0) {
             return Optional.empty();
         }
         String lastKnown =
-                content instanceof CachedDisruption.Content.NoRecord ? "there was no record " + ago + ", and now " : "";
+                content instanceof CachedDisruption.State.Absent ? "there was no record " + ago + ", and now " : "";
         return Optional.of("It is not known whether a member is down on purpose: " + lastKnown
                 + cached.failure().get() + ".");
     }
 
     private static String describe(Disruption disruption) {
         String on = " on " + disruption.host();
-        String next = disruption.keepsDown()
+        String next = disruption.keepsMemberDown()
                 ? "start it again" + on + " with: etcd-agentctl start"
                 : "its agent is " + activity(disruption.kind()) + "; see: etcd-agentctl status" + on;
         return disruption.describe() + "; no other member is stopped until it is healthy again; " + next;

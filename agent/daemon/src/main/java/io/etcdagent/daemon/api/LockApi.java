@@ -64,10 +64,10 @@ public final class LockApi implements AgentApi.Locks {
     @Override
     public LockView lock() throws ApiException {
         try {
-            RestartLock.Queue queue = lock.queue();
+            RestartLock.LockQueue queue = lock.queue();
             return new LockView(
                     queue.holder().map(this::holderView).orElse(null),
-                    queue.waiting().stream().map(this::holderView).toList(),
+                    queue.waiters().stream().map(this::holderView).toList(),
                     record.read().map(LockApi::toView).orElse(null));
         } catch (CoordinationException e) {
             throw quorumUnavailable(e);
@@ -91,7 +91,7 @@ public final class LockApi implements AgentApi.Locks {
     }
 
     /** Converts the disruption record to the message of the protocol. */
-    static DisruptionView toView(DisruptionRecord.Standing stored) {
+    static DisruptionView toView(DisruptionRecord.StoredDisruption stored) {
         Disruption disruption = stored.disruption();
         return new DisruptionView(
                 disruption.operation(),

@@ -80,7 +80,7 @@ public final class RolloutsApi implements AgentApi.Rollouts {
      * quorum.
      */
     private static ApiException toApiException(CoordinationException failure) {
-        return failure instanceof CoordinationException.NotUnderstood
+        return failure instanceof CoordinationException.UnsupportedFormatException
                 ? ProblemType.CONFLICT.toException(failure.getMessage())
                 : LockApi.quorumUnavailable(failure);
     }

@@ -192,7 +192,7 @@ public class BackupFiles {
             KeyStore.Info info = verifyTaken(member);
             Path file = directory.resolve("etcd-" + TIME.format(at) + "-r" + info.revision() + ".db");
             Files.move(unfinished, file, StandardCopyOption.ATOMIC_MOVE);
-            AtomicFile.syncDirectoryOf(file);
+            AtomicFile.syncParent(file);
             Backup made = new Backup(file, at, info.revision(), taken.bytes(), false);
             if (deletes) {
                 deleteOld(made, member);

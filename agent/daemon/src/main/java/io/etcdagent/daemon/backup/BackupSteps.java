@@ -84,7 +84,7 @@ public final class BackupSteps {
                 due.remove(name);
                 log.info("{} has succeeded", directory.resolve(name));
             }
-            if (!next.passed()) {
+            if (!next.isExpired()) {
                 return next.remaining();
             }
             if (news) {

@@ -177,7 +177,7 @@ public final class Backups implements AutoCloseable {
         this.retry = time.after(Duration.ZERO);
         this.heldTooLong = time.after(LONGEST_TURN);
         this.loop = new Loop("backup", this::goOn, time);
-        shared.listen(keys.backups(), loop::wake);
+        shared.addListener(keys.backups(), loop::wake);
     }
 
     public void start() {
@@ -215,8 +215,8 @@ public final class Backups implements AutoCloseable {
         }
         Optional<KeyValue> turn;
         try {
-            learn(shared.get(keys.newestBackup(), CALL));
-            turn = shared.get(keys.backupTurn(), CALL);
+            learn(shared.get(keys.latestBackup(), CALL));
+            turn = shared.get(keys.backupClaim(), CALL);
         } catch (CoordinationException e) {
             trouble = Optional.of(e.getMessage());
             return LOOK_AGAIN;
@@ -287,7 +287,7 @@ public final class Backups implements AutoCloseable {
             known = new Known(Optional.empty(), revision, first ? known.sinceNanos() : time.nanos());
             return;
         }
-        Newest newest = VersionedJson.read(found.get().value(), Newest.class, keys.newestBackup());
+        Newest newest = VersionedJson.read(found.get().value(), Newest.class, keys.latestBackup());
         Duration age = first ? ageByWallClock(newest) : Duration.ofMillis(newest.tookMillis());
         known = new Known(Optional.of(newest), revision, time.nanos() - age.toNanos());
         trouble = Optional.empty();
@@ -322,12 +322,12 @@ public final class Backups implements AutoCloseable {
         try {
             String holder =
                     VersionedJson.read(turn.value(), Turn.class, turn.key()).memberId();
-            return heldTooLong.passed()
+            return heldTooLong.isExpired()
                     || node.get()
                             .filter(self -> self.member().hex().equals(holder))
                             .isPresent();
         } catch (CoordinationException e) {
-            return heldTooLong.passed();
+            return heldTooLong.isExpired();
         }
     }
 
@@ -358,12 +358,13 @@ public final class Backups implements AutoCloseable {
         try {
             etcd.commit(
                     Transaction.begin()
-                            .ifAbsent(keys.backupTurn())
-                            .ifModifiedAt(keys.newestBackup(), known.modRevision())
-                            .put(keys.backupTurn(), value, lease.get()),
+                            .ifAbsent(keys.backupClaim())
+                            .ifModifiedAt(keys.latestBackup(), known.modRevision())
+                            .put(keys.backupClaim(), value, lease.get()),
                     CALL);
             // Read in any case: the guard may have failed because an earlier attempt of this call succeeded.
-            return etcd.get(keys.backupTurn(), CALL).filter(turn -> turn.value().equals(value));
+            return etcd.get(keys.backupClaim(), CALL)
+                    .filter(turn -> turn.value().equals(value));
         } catch (EtcdException e) {
             log.debug("the turn for a backup cannot be had: {}", e.getMessage());
             return Optional.empty();
@@ -441,8 +442,8 @@ public final class Backups implements AutoCloseable {
         try {
             etcd.commit(
                     Transaction.begin()
-                            .ifModifiedAt(keys.newestBackup(), known.modRevision())
-                            .put(keys.newestBackup(), VersionedJson.write(newest)),
+                            .ifModifiedAt(keys.latestBackup(), known.modRevision())
+                            .put(keys.latestBackup(), VersionedJson.write(newest)),
                     CALL);
         } catch (EtcdException e) {
             log.warn("the other agents do not know of the new backup, and may make another: {}", e.getMessage());
@@ -537,8 +538,8 @@ public final class Backups implements AutoCloseable {
         try {
             etcd.commit(
                     Transaction.begin()
-                            .ifModifiedAt(keys.newestBackup(), known.modRevision())
-                            .delete(keys.newestBackup()),
+                            .ifModifiedAt(keys.latestBackup(), known.modRevision())
+                            .delete(keys.latestBackup()),
                     CALL);
         } catch (EtcdException e) {
             log.warn("the other agents do not know that {} cannot be used: {}", bad.name(), e.getMessage());
@@ -570,7 +571,7 @@ public final class Backups implements AutoCloseable {
 
     /** What keeps this node from making backups, or from copying them, for operators. */
     private Optional<String> trouble() {
-        Optional<String> stuck = loop.silence().compareTo(LONGEST_TURN) > 0
+        Optional<String> stuck = loop.timeSinceProgress().compareTo(LONGEST_TURN) > 0
                 ? Optional.of("the disk of " + files.directory() + " does not answer")
                 : Optional.empty();
         return Stream.of(stuck, obstacle, trouble, steps.trouble(), revisionWarning)

@@ -346,7 +346,7 @@ public final class ClusterProbe {
     private Liveness liveness(List<URI> urls, Deadline deadline) {
         boolean allRefused = !urls.isEmpty();
         for (URI url : urls) {
-            PortState state = connections.probePort(url, deadline.atMost(PORT_TIMEOUT));
+            PortState state = connections.probePort(url, deadline.remainingAtMost(PORT_TIMEOUT));
             if (state == PortState.OPEN) {
                 return Liveness.ALIVE;
             }
@@ -471,7 +471,7 @@ public final class ClusterProbe {
         for (URI endpoint : target.endpoints()) {
             try {
                 EtcdConnection connection = connections.to(endpoint);
-                MemberStatus status = connection.status(deadline.atMost(endpointTimeout));
+                MemberStatus status = connection.status(deadline.remainingAtMost(endpointTimeout));
                 Optional<String> unexpectedMember =
                         target.expectedId().flatMap(id -> describeUnexpectedMember(id, expectedCluster, status));
                 if (unexpectedMember.isEmpty()) {
@@ -512,7 +512,7 @@ public final class ClusterProbe {
         // A learner rejects linearizable reads, but its member list is still useful.
         if (!status.learner()) {
             try {
-                connection.linearizableRead(deadline.atMost(CALL_TIMEOUT));
+                connection.linearizableRead(deadline.remainingAtMost(CALL_TIMEOUT));
             } catch (EtcdException e) {
                 readFailure = Optional.of(e.getMessage());
             }
@@ -520,7 +520,7 @@ public final class ClusterProbe {
         Optional<MemberList> list = Optional.empty();
         try {
             // etcd may have been restarted with other data between the two calls.
-            list = Optional.of(connection.members(deadline.atMost(CALL_TIMEOUT)))
+            list = Optional.of(connection.members(deadline.remainingAtMost(CALL_TIMEOUT)))
                     .filter(memberList -> memberList.clusterId().equals(status.clusterId()));
         } catch (EtcdException e) {
             log.warn("{} returned its status, but no member list: {}", connection.endpoint(), e.getMessage());
@@ -549,7 +549,7 @@ public final class ClusterProbe {
         }
         String failure = "no healthy member could be asked";
         for (MemberObservation observation : observations) {
-            if (deadline.passed()
+            if (deadline.isExpired()
                     || !observation.isHealthy()
                     || observation.status().orElseThrow().learner()) {
                 continue;
@@ -557,7 +557,7 @@ public final class ClusterProbe {
             try {
                 EtcdConnection connection =
                         connections.to(observation.endpoint().orElseThrow());
-                return new AlarmsResult(connection.alarms(deadline.atMost(CALL_TIMEOUT)), Optional.empty());
+                return new AlarmsResult(connection.alarms(deadline.remainingAtMost(CALL_TIMEOUT)), Optional.empty());
             } catch (EtcdException e) {
                 failure = observation.member().label() + ": " + e.getMessage();
             }

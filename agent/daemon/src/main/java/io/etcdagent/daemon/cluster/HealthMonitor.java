@@ -214,7 +214,7 @@ public final class HealthMonitor implements AutoCloseable {
         try {
             loop.wake();
             while (!hasSucceeded(sequence)) {
-                if (deadline.passed()) {
+                if (deadline.isExpired()) {
                     throw new HealthCheckException(
                             "The health check gave no result within " + timeout.toMillis() + " ms.");
                 }
@@ -261,7 +261,7 @@ public final class HealthMonitor implements AutoCloseable {
 
     /** How long ago a check last started. If it is more than the interval plus a check, the thread is stuck. */
     public Duration timeSinceProgress() {
-        return loop.silence();
+        return loop.timeSinceProgress();
     }
 
     /** Stops checking. A check under way is abandoned, and callers that wait for one get an exception. */

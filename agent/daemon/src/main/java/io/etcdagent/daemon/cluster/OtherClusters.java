@@ -116,7 +116,7 @@ public final class OtherClusters implements AutoCloseable {
             view.observations().forEach(observation -> observation.endpoint().ifPresent(peers::add));
             aliases.clear();
         }
-        aliases.values().removeIf(Deadline::passed);
+        aliases.values().removeIf(Deadline::isExpired);
         urls.removeAll(aliases.keySet());
         Map<URI, MemberList> others = new TreeMap<>();
         search(view, urls).forEach(otherCluster -> others.put(otherCluster.endpoint(), otherCluster.members()));

@@ -436,7 +436,7 @@ public final class RollbackDetector implements AutoCloseable {
     /** Empty if the value is not understood. */
     public static Optional<Acceptance> parseAcceptance(KeyValue entry) {
         try {
-            return Optional.of(VersionedJson.readStrictly(entry.value(), Acceptance.class, entry.key()));
+            return Optional.of(VersionedJson.readStrict(entry.value(), Acceptance.class, entry.key()));
         } catch (CoordinationException e) {
             log.debug("{}", e.getMessage());
             return Optional.empty();
@@ -818,7 +818,7 @@ public final class RollbackDetector implements AutoCloseable {
         boolean markAdvanced = !Objects.equals(current.invocationId(), published.invocationId())
                 || current.localMark().term() != published.localMark().term()
                 || current.localMark().index() - published.localMark().index() >= MIN_PUBLISH_DELTA;
-        if (!findingsChanged && !(markAdvanced && nextPublish.passed())) {
+        if (!findingsChanged && !(markAdvanced && nextPublish.isExpired())) {
             return;
         }
         nextPublish = time.after(PUBLISH_INTERVAL);

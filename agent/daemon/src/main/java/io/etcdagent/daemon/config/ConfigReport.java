@@ -119,7 +119,7 @@ public record ConfigReport(
         CertificateFile shown = CertificateFile.read(listener.files().cert());
         Path key = listener.files().key();
         List<ConfigProblem> problems = new ArrayList<>(ConfigWarnings.checkListenerCertificate(shown, now));
-        if (ReadAccess.ofEverybody(key)) {
+        if (ReadAccess.isWorldReadable(key)) {
             problems.add(ConfigProblem.warning(
                     "The TLS listener's private key " + key
                             + " is not secret: everybody on this host may read it, and whoever has it can impersonate"

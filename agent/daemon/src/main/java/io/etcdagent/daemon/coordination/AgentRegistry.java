@@ -21,44 +21,44 @@ import org.slf4j.LoggerFactory;
 public final class AgentRegistry implements AutoCloseable {
 
     private static final Logger log = LoggerFactory.getLogger(AgentRegistry.class);
-    private static final Duration TIME_TO_LIVE = Duration.ofSeconds(30);
-    private static final Duration RENEW = Duration.ofSeconds(10);
+    private static final Duration LEASE_TTL = Duration.ofSeconds(30);
+    private static final Duration RENEW_INTERVAL = Duration.ofSeconds(10);
 
     /** The pause between rounds while this agent does not know its member yet, usually right after its start. */
-    private static final Duration LOOK_FOR_MEMBER = Duration.ofMillis(500);
+    private static final Duration STARTUP_POLL_INTERVAL = Duration.ofMillis(500);
 
     /**
      * The pause between rounds otherwise, and so the time until a replaced member is noticed. A new rollout waits
      * longer than this for missing agents.
      */
-    private static final Duration LOOK_AT_MEMBER = Duration.ofSeconds(3);
+    private static final Duration POLL_INTERVAL = Duration.ofSeconds(3);
 
     private final SharedState etcd;
     private final Keys keys;
-    private final Duration callTime;
-    private final Supplier<Optional<AgentView>> self;
+    private final Duration callTimeout;
+    private final Supplier<Optional<AgentView>> localEntry;
     private final Time time;
     private final Loop loop;
 
     // Written by the loop's thread and, after that has ended, by the thread that calls close().
     private volatile Optional<LeaseId> lease = Optional.empty();
-    private Optional<String> registered = Optional.empty();
-    private Deadline renew;
+    private Optional<String> registeredMemberId = Optional.empty();
+    private Deadline nextRenewal;
     private String lastFailure = "";
 
     /**
      * Makes no call to etcd before {@link #start}.
      *
-     * @param self this agent's entry; empty while it does not know its member
+     * @param localEntry this agent's entry; empty while it does not know its member
      */
     public AgentRegistry(
-            SharedState etcd, Keys keys, Duration callTime, Supplier<Optional<AgentView>> self, Time time) {
+            SharedState etcd, Keys keys, Duration callTimeout, Supplier<Optional<AgentView>> localEntry, Time time) {
         this.etcd = etcd;
         this.keys = keys;
-        this.callTime = callTime;
-        this.self = self;
+        this.callTimeout = callTimeout;
+        this.localEntry = localEntry;
         this.time = time;
-        this.renew = time.after(Duration.ZERO);
+        this.nextRenewal = time.after(Duration.ZERO);
         this.loop = new Loop("registry", this::keepRegistered, time);
     }
 
@@ -68,12 +68,12 @@ public final class AgentRegistry implements AutoCloseable {
 
     /** The agents that are alive or died less than half a minute ago. Skips entries of other versions. */
     public List<AgentView> agents() throws CoordinationException {
-        List<KeyValue> found = CoordinationException.ask(
-                "the agents' registry cannot be read", () -> etcd.list(keys.agents(), callTime));
+        List<KeyValue> entries = CoordinationException.call(
+                "the agents' registry cannot be read", () -> etcd.list(keys.agents(), callTimeout));
         List<AgentView> agents = new ArrayList<>();
-        for (KeyValue key : found) {
+        for (KeyValue entry : entries) {
             try {
-                agents.add(VersionedJson.read(key.value(), AgentView.class, key.key()));
+                agents.add(VersionedJson.read(entry.value(), AgentView.class, entry.key()));
             } catch (CoordinationException e) {
                 log.debug("{}", e.getMessage());
             }
@@ -89,41 +89,42 @@ public final class AgentRegistry implements AutoCloseable {
     }
 
     /** How long ago the last round began. */
-    public Duration silence() {
-        return loop.silence();
+    public Duration timeSinceProgress() {
+        return loop.timeSinceProgress();
     }
 
     private Duration keepRegistered() {
-        Optional<AgentView> entry = self.get();
+        Optional<AgentView> entry = localEntry.get();
         if (entry.isEmpty()) {
-            return LOOK_FOR_MEMBER;
+            return STARTUP_POLL_INTERVAL;
         }
-        if (registered.filter(member -> !member.equals(entry.get().memberId())).isPresent()) {
-            leave();
+        if (registeredMemberId
+                .filter(member -> !member.equals(entry.get().memberId()))
+                .isPresent()) {
+            unregister();
         }
-        if (lease.isEmpty() || renew.passed()) {
+        if (lease.isEmpty() || nextRenewal.isExpired()) {
             register(entry.get());
         }
-        return LOOK_AT_MEMBER;
+        return POLL_INTERVAL;
     }
 
     private void register(AgentView entry) {
         try {
-            if (lease.isEmpty() || !prolonged(lease.get())) {
-                lease = Optional.of(
-                        etcd.ask(callTime, (member, deadline) -> member.grantLease(TIME_TO_LIVE, deadline)));
+            if (lease.isEmpty() || !renewLease(lease.get())) {
+                lease = Optional.of(etcd.ask(callTimeout, (member, timeout) -> member.grantLease(LEASE_TTL, timeout)));
             }
-            LeaseId held = lease.get();
+            LeaseId leaseId = lease.get();
             String key = keys.agent(MemberId.parse(entry.memberId()));
             // Somebody may have deleted the entry. It is written only when necessary, because an etcd without space
             // refuses writes.
-            if (etcd.get(key, callTime)
-                    .filter(found -> found.lease() == held.value())
+            if (etcd.get(key, callTimeout)
+                    .filter(existing -> existing.lease() == leaseId.value())
                     .isEmpty()) {
-                etcd.commit(Transaction.begin().put(key, VersionedJson.write(entry), held), callTime);
+                etcd.commit(Transaction.begin().put(key, VersionedJson.write(entry), leaseId), callTimeout);
             }
-            registered = Optional.of(entry.memberId());
-            renew = time.after(RENEW);
+            registeredMemberId = Optional.of(entry.memberId());
+            nextRenewal = time.after(RENEW_INTERVAL);
             lastFailure = "";
         } catch (EtcdException e) {
             if (!e.getMessage().equals(lastFailure)) {
@@ -133,9 +134,9 @@ public final class AgentRegistry implements AutoCloseable {
         }
     }
 
-    private boolean prolonged(LeaseId held) throws EtcdException {
+    private boolean renewLease(LeaseId leaseId) throws EtcdException {
         try {
-            etcd.ask(callTime, (member, deadline) -> member.keepAlive(held, deadline));
+            etcd.ask(callTimeout, (member, timeout) -> member.keepAlive(leaseId, timeout));
             return true;
         } catch (EtcdException e) {
             if (e.kind() == EtcdException.Kind.NOT_FOUND) {
@@ -149,23 +150,23 @@ public final class AgentRegistry implements AutoCloseable {
     @Override
     public void close() {
         loop.close();
-        leave();
+        unregister();
     }
 
-    private void leave() {
+    private void unregister() {
         if (lease.isEmpty()) {
             return;
         }
-        LeaseId held = lease.get();
+        LeaseId leaseId = lease.get();
         lease = Optional.empty();
-        registered = Optional.empty();
+        registeredMemberId = Optional.empty();
         try {
-            etcd.ask(callTime, (member, deadline) -> {
-                member.revokeLease(held, deadline);
-                return held;
+            etcd.ask(callTimeout, (member, timeout) -> {
+                member.revokeLease(leaseId, timeout);
+                return leaseId;
             });
         } catch (EtcdException e) {
-            log.info("this agent's entry expires with its lease, within {} s", TIME_TO_LIVE.toSeconds());
+            log.info("this agent's entry expires with its lease, within {} s", LEASE_TTL.toSeconds());
         }
     }
 }

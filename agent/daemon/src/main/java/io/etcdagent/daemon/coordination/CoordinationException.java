@@ -13,30 +13,30 @@ public sealed class CoordinationException extends Exception {
     /**
      * This agent cannot understand a value in etcd or on disk: another version wrote it, or it is not an agent's value.
      */
-    public static final class NotUnderstood extends CoordinationException {
+    public static final class UnsupportedFormatException extends CoordinationException {
 
         private static final long serialVersionUID = 1;
 
-        NotUnderstood(String message, @Nullable Throwable cause) {
+        UnsupportedFormatException(String message, @Nullable Throwable cause) {
             super(message, cause);
         }
     }
 
     /** A call to etcd. */
-    public interface Question<T> {
-        T ask() throws EtcdException, CoordinationException;
+    public interface EtcdCall<T> {
+        T call() throws EtcdException, CoordinationException;
     }
 
     /**
      * Makes a call to etcd and converts its failure.
      *
-     * @param failed what could not be done; the message begins with it
+     * @param message what could not be done; the message begins with it
      */
-    public static <T> T ask(String failed, Question<T> question) throws CoordinationException {
+    public static <T> T call(String message, EtcdCall<T> call) throws CoordinationException {
         try {
-            return question.ask();
+            return call.call();
         } catch (EtcdException e) {
-            throw new CoordinationException(failed + ": " + e.getMessage(), e);
+            throw new CoordinationException(message + ": " + e.getMessage(), e);
         }
     }
 

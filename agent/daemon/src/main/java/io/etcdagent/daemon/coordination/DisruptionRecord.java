@@ -39,13 +39,13 @@ public final class DisruptionRecord {
             String requestedBy,
             String since) {
 
-        private Disruption at(Phase next) {
+        private Disruption withPhase(Phase next) {
             return new Disruption(
                     operation, kind, clusterId, memberId, memberName, host, next, reason, requestedBy, since);
         }
 
         /** Whether an explicit stop may have been carried out and no start has ended it. */
-        public boolean keepsDown() {
+        public boolean keepsMemberDown() {
             return kind == OperationKind.STOP && kind.lastsUntilStart(phase);
         }
 
@@ -53,26 +53,28 @@ public final class DisruptionRecord {
          * Whether this belongs to a defragmentation, which never stops etcd: if the member is down, the agent did not
          * stop it.
          */
-        public boolean neverStops() {
+        public boolean leavesEtcdRunning() {
             return kind == OperationKind.DEFRAGMENT;
         }
 
         /** Describes in one line which member is down, since when, why, and who requested it. */
         public String describe() {
-            return memberName + " (" + memberId + ") on " + host + what() + since
+            return memberName + " (" + memberId + ") on " + host + describeState() + since
                     + ", phase "
                     + phase.wireName() + ", requested by " + requestedBy + (reason.isEmpty() ? "" : ": " + reason)
                     + " (operation " + operation + ")";
         }
 
-        private String what() {
-            if (neverStops()) {
+        private String describeState() {
+            if (leavesEtcdRunning()) {
                 return " may not answer because of a defragmentation since ";
             }
             if (kind == OperationKind.REBOOT_LOCK) {
                 return " may have been down for a reboot since ";
             }
-            return keepsDown() ? " has been kept down on purpose since " : " may have been down on purpose since ";
+            return keepsMemberDown()
+                    ? " has been kept down on purpose since "
+                    : " may have been down on purpose since ";
         }
     }
 
@@ -82,34 +84,34 @@ public final class DisruptionRecord {
      * @param token its create revision, which distinguishes it from any other record
      * @param modRevision the revision of its newest write
      */
-    public record Standing(Disruption disruption, long token, long modRevision) {
+    public record StoredDisruption(Disruption disruption, long token, long modRevision) {
 
-        private boolean isOf(Disruption owner) {
+        private boolean isOwnedBy(Disruption owner) {
             return disruption.operation().equals(owner.operation());
         }
     }
 
     private final EtcdFailover etcd;
     private final Keys keys;
-    private final Duration callTime;
+    private final Duration callTimeout;
 
-    public DisruptionRecord(EtcdFailover etcd, Keys keys, Duration callTime) {
+    public DisruptionRecord(EtcdFailover etcd, Keys keys, Duration callTimeout) {
         this.etcd = etcd;
         this.keys = keys;
-        this.callTime = callTime;
+        this.callTimeout = callTimeout;
     }
 
     /** Reads the record; empty if there is none. Throws if this agent cannot understand it. */
-    public Optional<Standing> read() throws CoordinationException {
-        String what = "the disruption record " + keys.disruption();
-        Optional<KeyValue> found =
-                CoordinationException.ask(what + " cannot be read", () -> etcd.get(keys.disruption(), callTime));
-        if (found.isEmpty()) {
+    public Optional<StoredDisruption> read() throws CoordinationException {
+        String description = "the disruption record " + keys.disruption();
+        Optional<KeyValue> entry = CoordinationException.call(
+                description + " cannot be read", () -> etcd.get(keys.disruption(), callTimeout));
+        if (entry.isEmpty()) {
             return Optional.empty();
         }
-        KeyValue key = found.get();
-        Disruption disruption = VersionedJson.readStrictly(key.value(), Disruption.class, what);
-        return Optional.of(new Standing(disruption, key.createRevision(), key.modRevision()));
+        KeyValue keyValue = entry.get();
+        Disruption disruption = VersionedJson.readStrict(keyValue.value(), Disruption.class, description);
+        return Optional.of(new StoredDisruption(disruption, keyValue.createRevision(), keyValue.modRevision()));
     }
 
     /**
@@ -118,81 +120,83 @@ public final class DisruptionRecord {
      *
      * @throws CoordinationException if it was not written, or if that is not known
      */
-    public Standing mark(RestartLock.Place place, Disruption disruption) throws CoordinationException {
+    public StoredDisruption create(RestartLock.LockKey lockKey, Disruption disruption) throws CoordinationException {
         Transaction guard = Transaction.begin()
-                .ifCreatedAt(place.key(), place.createRevision())
+                .ifCreatedAt(lockKey.key(), lockKey.createRevision())
                 .ifAbsent(keys.disruption());
-        Standing now = write(guard, disruption, "written")
+        StoredDisruption current = write(guard, disruption, "written")
                 .orElseThrow(() -> new CoordinationException(
                         "the disruption record was not written: the restart lock was lost; nothing was stopped"));
-        if (!now.isOf(disruption)) {
-            throw new CoordinationException(
-                    "there is another disruption record: " + now.disruption().describe() + "; nothing was stopped");
+        if (!current.isOwnedBy(disruption)) {
+            throw new CoordinationException("there is another disruption record: "
+                    + current.disruption().describe() + "; nothing was stopped");
         }
-        return now;
+        return current;
     }
 
     /** Writes the next phase into our record, unless somebody has changed it since our last write. */
-    public Standing advance(Standing ours, Phase next) throws CoordinationException {
-        Standing now = write(unchanged(ours), ours.disruption().at(next), "updated")
-                .filter(standing -> standing.token() == ours.token())
-                .orElseThrow(() -> gone(ours));
-        if (now.disruption().phase() != next) {
-            throw changed(ours, "");
+    public StoredDisruption advance(StoredDisruption owned, Phase next) throws CoordinationException {
+        StoredDisruption current = write(ifUnchanged(owned), owned.disruption().withPhase(next), "updated")
+                .filter(stored -> stored.token() == owned.token())
+                .orElseThrow(() -> removedException(owned));
+        if (current.disruption().phase() != next) {
+            throw modifiedException(owned, "");
         }
-        return now;
+        return current;
     }
 
     /**
      * Gives the record to another operation on the same member, so that there is no moment without a record. Its token
      * stays the same.
      */
-    public Standing takeOver(Standing earlier, Disruption disruption) throws CoordinationException {
-        return write(unchanged(earlier), disruption, "taken over")
-                .filter(standing -> standing.isOf(disruption))
-                .orElseThrow(() -> changed(earlier, ", so it was not taken over"));
+    public StoredDisruption takeOver(StoredDisruption previous, Disruption disruption) throws CoordinationException {
+        return write(ifUnchanged(previous), disruption, "taken over")
+                .filter(stored -> stored.isOwnedBy(disruption))
+                .orElseThrow(() -> modifiedException(previous, ", so it was not taken over"));
     }
 
     /**
      * Reads our record again. A write without an answer may have taken effect, and then its revision is newer than the
      * one that we know.
      */
-    public Standing reread(Standing ours) throws CoordinationException {
-        return read().filter(now -> now.token() == ours.token()).orElseThrow(() -> gone(ours));
+    public StoredDisruption reread(StoredDisruption owned) throws CoordinationException {
+        return read().filter(current -> current.token() == owned.token()).orElseThrow(() -> removedException(owned));
     }
 
     /** Removes the record with that token. No effect if it is gone. */
     public void clear(long token) throws CoordinationException {
         Transaction removal =
                 Transaction.begin().ifCreatedAt(keys.disruption(), token).delete(keys.disruption());
-        if (commit(removal, "removed").filter(left -> left.token() == token).isPresent()) {
+        if (commit(removal, "removed")
+                .filter(remaining -> remaining.token() == token)
+                .isPresent()) {
             throw new CoordinationException("the disruption record " + keys.disruption() + " was not removed");
         }
     }
 
-    private Transaction unchanged(Standing known) {
-        return Transaction.begin().ifModifiedAt(keys.disruption(), known.modRevision());
+    private Transaction ifUnchanged(StoredDisruption expected) {
+        return Transaction.begin().ifModifiedAt(keys.disruption(), expected.modRevision());
     }
 
-    private Optional<Standing> write(Transaction guard, Disruption disruption, String what)
+    private Optional<StoredDisruption> write(Transaction guard, Disruption disruption, String action)
             throws CoordinationException {
-        return commit(guard.put(keys.disruption(), VersionedJson.write(disruption)), what);
+        return commit(guard.put(keys.disruption(), VersionedJson.write(disruption)), action);
     }
 
     /** Commits the transaction, then reads the record. */
-    private Optional<Standing> commit(Transaction transaction, String what) throws CoordinationException {
-        CoordinationException.ask(
-                "the disruption record could not be " + what, () -> etcd.commit(transaction, callTime));
+    private Optional<StoredDisruption> commit(Transaction transaction, String action) throws CoordinationException {
+        CoordinationException.call(
+                "the disruption record could not be " + action, () -> etcd.commit(transaction, callTimeout));
         return read();
     }
 
-    private static CoordinationException gone(Standing ours) {
+    private static CoordinationException removedException(StoredDisruption owned) {
         return new CoordinationException("the disruption record of operation "
-                + ours.disruption().operation() + " is gone: somebody removed it");
+                + owned.disruption().operation() + " is gone: somebody removed it");
     }
 
-    private static CoordinationException changed(Standing known, String more) {
+    private static CoordinationException modifiedException(StoredDisruption expected, String more) {
         return new CoordinationException("the disruption record of operation "
-                + known.disruption().operation() + " was changed by somebody else" + more);
+                + expected.disruption().operation() + " was changed by somebody else" + more);
     }
 }

@@ -27,7 +27,7 @@ public record Keys(String prefix) {
     }
 
     /** The key in that queue for a lease, the same that {@code etcdctl lock} would create. */
-    public String restartLockPlace(LeaseId lease) {
+    public String restartLockKey(LeaseId lease) {
         return restartLockQueue() + lease.hex();
     }
 
@@ -46,7 +46,7 @@ public record Keys(String prefix) {
     /**
      * The prefix of one key for each member: how far its log certainly reached on disk, and whether it was rolled back.
      */
-    public String highWaters() {
+    public String highWaterMarks() {
         return prefix + "/high-water/";
     }
 
@@ -71,12 +71,12 @@ public record Keys(String prefix) {
     }
 
     /** Names the newest good backup. */
-    public String newestBackup() {
+    public String latestBackup() {
         return backups() + "newest";
     }
 
     /** Names the member whose agent makes the next backup. */
-    public String backupTurn() {
+    public String backupClaim() {
         return backups() + "turn";
     }
 

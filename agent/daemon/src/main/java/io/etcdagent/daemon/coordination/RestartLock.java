@@ -19,8 +19,8 @@ import org.slf4j.LoggerFactory;
  * {@code etcdctl lock} creates the same keys, so an operator can hold up all restarts with etcd's own tools. The lock
  * only decides which agent is next. The {@link DisruptionRecord} ensures that no other member is stopped meanwhile.
  *
- * <p>Each place in the queue has a lease of {@link #TIME_TO_LIVE}, which the {@link Claim} keeps alive.
- * {@link Claim#trustedFor} tells how long its holder may still rely on the lock.
+ * <p>Each place in the queue has a lease of {@link #LEASE_TTL}, which the {@link Claim} keeps alive.
+ * {@link Claim#remainingValidity} tells how long its holder may still rely on the lock.
  */
 public final class RestartLock {
 
@@ -28,53 +28,54 @@ public final class RestartLock {
      * How long a place outlives its last keep-alive: longer than a change of leader takes, but short enough that a dead
      * holder does not block the others for long.
      */
-    public static final Duration TIME_TO_LIVE = Duration.ofSeconds(30);
+    public static final Duration LEASE_TTL = Duration.ofSeconds(30);
 
     private static final Logger log = LoggerFactory.getLogger(RestartLock.class);
-    private static final Duration KEEP_ALIVE_TIME = Duration.ofSeconds(4);
-    private static final Duration KEEP_ALIVE_RETRY = Duration.ofMillis(500);
+    private static final Duration KEEP_ALIVE_TIMEOUT = Duration.ofSeconds(4);
+    private static final Duration KEEP_ALIVE_RETRY_DELAY = Duration.ofMillis(500);
 
     /** How often a waiting claim reads the queue. */
-    private static final Duration LOOK_AGAIN = Duration.ofSeconds(1);
+    private static final Duration POLL_INTERVAL = Duration.ofSeconds(1);
 
     /**
      * A place in the queue.
      *
      * @param createRevision its create revision: the smallest in the queue holds the lock
      */
-    public record Place(String key, long createRevision, LeaseId lease) {}
+    public record LockKey(String key, long createRevision, LeaseId lease) {}
 
     /**
      * The queue as it was read.
      *
-     * @param places by create revision, the holder first
+     * @param entries by create revision, the holder first
      */
-    public record Queue(List<KeyValue> places) {
+    public record LockQueue(List<KeyValue> entries) {
 
-        public Queue {
-            places = List.copyOf(places);
+        public LockQueue {
+            entries = List.copyOf(entries);
         }
 
         public Optional<KeyValue> holder() {
-            return places.stream().findFirst();
+            return entries.stream().findFirst();
         }
 
-        public List<KeyValue> waiting() {
-            return places.stream().skip(1).toList();
+        public List<KeyValue> waiters() {
+            return entries.stream().skip(1).toList();
         }
 
         /**
          * Whether that place is still in the queue. A key with the same name that was created later is another place.
          */
-        public boolean contains(Place place) {
-            return places.stream()
-                    .anyMatch(key -> key.key().equals(place.key()) && key.createRevision() == place.createRevision());
+        public boolean contains(LockKey lockKey) {
+            return entries.stream()
+                    .anyMatch(
+                            key -> key.key().equals(lockKey.key()) && key.createRevision() == lockKey.createRevision());
         }
 
         /** The place right before that one; empty if that one is the first. */
-        Optional<KeyValue> predecessor(Place place) {
-            return places.stream()
-                    .filter(key -> key.createRevision() < place.createRevision())
+        Optional<KeyValue> predecessor(LockKey lockKey) {
+            return entries.stream()
+                    .filter(key -> key.createRevision() < lockKey.createRevision())
                     .reduce((earlier, later) -> later);
         }
     }
@@ -83,79 +84,80 @@ public final class RestartLock {
     public interface Listener {
 
         /** The claim begins to wait. */
-        default void waits() {}
+        default void onWaiting() {}
 
         /** The claim holds the lock. */
-        default void holds() {}
+        default void onAcquired() {}
 
         /** The claim leaves the queue; may be called more than once. */
-        default void left() {}
+        default void onReleased() {}
     }
 
     /** Follows a waiting claim, and can end the wait. */
-    public interface Waiting {
+    public interface WaitHandler {
         /**
          * The claim waits until this key is gone; called once for each key.
          *
-         * @param ahead how many keys are before it in the queue
+         * @param keysAhead how many keys are before it in the queue
          */
-        void waitingFor(KeyValue predecessor, int ahead);
+        void onWaitingFor(KeyValue predecessor, int keysAhead);
 
         /** Whether to give up; called before each look at the queue and after each {@link Claim#wake}. */
-        boolean givenUp();
+        boolean isCanceled();
     }
 
     private final EtcdFailover etcd;
     private final Keys keys;
     private final Time time;
-    private final Duration timeToLive;
-    private final Duration callTime;
-    private final Supplier<Listener> listeners;
+    private final Duration leaseTtl;
+    private final Duration callTimeout;
+    private final Supplier<Listener> listenerFactory;
 
     /** Creates a lock without a listener. */
-    public RestartLock(EtcdFailover etcd, Keys keys, Time time, Duration timeToLive, Duration callTime) {
-        this(etcd, keys, time, timeToLive, callTime, () -> new Listener() {});
+    public RestartLock(EtcdFailover etcd, Keys keys, Time time, Duration leaseTtl, Duration callTimeout) {
+        this(etcd, keys, time, leaseTtl, callTimeout, () -> new Listener() {});
     }
 
     /**
      * Makes no call to etcd.
      *
-     * @param timeToLive {@link #TIME_TO_LIVE}, except in tests
-     * @param callTime how long one call to the cluster may take
-     * @param listeners makes a listener for each claim
+     * @param leaseTtl {@link #LEASE_TTL}, except in tests
+     * @param callTimeout how long one call to the cluster may take
+     * @param listenerFactory makes a listener for each claim
      */
     public RestartLock(
             EtcdFailover etcd,
             Keys keys,
             Time time,
-            Duration timeToLive,
-            Duration callTime,
-            Supplier<Listener> listeners) {
+            Duration leaseTtl,
+            Duration callTimeout,
+            Supplier<Listener> listenerFactory) {
         this.etcd = etcd;
         this.keys = keys;
         this.time = time;
-        this.timeToLive = timeToLive;
-        this.callTime = callTime;
-        this.listeners = listeners;
+        this.leaseTtl = leaseTtl;
+        this.callTimeout = callTimeout;
+        this.listenerFactory = listenerFactory;
     }
 
     /** The minimum time for which a place in the queue outlives its last keep-alive. */
-    public Duration timeToLive() {
-        return timeToLive;
+    public Duration leaseTtl() {
+        return leaseTtl;
     }
 
     /** Reads the queue. */
-    public Queue queue() throws CoordinationException {
-        return CoordinationException.ask(
+    public LockQueue queue() throws CoordinationException {
+        return CoordinationException.call(
                 "the restart lock " + keys.restartLockName() + " cannot be read",
-                () -> new Queue(etcd.list(keys.restartLockQueue(), callTime)));
+                () -> new LockQueue(etcd.list(keys.restartLockQueue(), callTimeout)));
     }
 
     /** Describes a key of the queue in one line, whether an agent created it or {@code etcdctl lock}. */
     public String describe(KeyValue key) {
         return claimant(key)
-                .map(who -> who.memberName() + " (" + who.memberId() + ") on " + who.host() + " since " + who.since()
-                        + ", requested by " + who.requestedBy() + (who.reason().isEmpty() ? "" : ": " + who.reason()))
+                .map(claimant -> claimant.memberName() + " (" + claimant.memberId() + ") on " + claimant.host()
+                        + " since " + claimant.since() + ", requested by " + claimant.requestedBy()
+                        + (claimant.reason().isEmpty() ? "" : ": " + claimant.reason()))
                 .orElseGet(() -> key.key() + ", not created by etcd-agent (an operator's etcdctl lock?)");
     }
 
@@ -173,26 +175,26 @@ public final class RestartLock {
      * the queue.
      */
     public Claim join(Disruption claimant) throws CoordinationException {
-        long asked = time.nanos();
-        LeaseId lease = CoordinationException.ask(
+        long requestedNanos = time.nanos();
+        LeaseId lease = CoordinationException.call(
                 "no lease could be granted for the restart lock",
-                () -> etcd.ask(callTime, (member, deadline) -> member.grantLease(timeToLive, deadline)));
+                () -> etcd.ask(callTimeout, (member, timeout) -> member.grantLease(leaseTtl, timeout)));
         try {
-            return new Claim(place(claimant, lease), asked);
+            return new Claim(createKey(claimant, lease), requestedNanos);
         } catch (CoordinationException e) {
             // The place may exist nevertheless, and would hold up all others until its lease expires.
-            leave(lease);
+            revoke(lease);
             throw e;
         }
     }
 
-    private Place place(Disruption claimant, LeaseId lease) throws CoordinationException {
-        String key = keys.restartLockPlace(lease);
-        return CoordinationException.ask("the queue for the restart lock cannot be joined", () -> {
-            etcd.commit(Transaction.begin().ifAbsent(key).put(key, VersionedJson.write(claimant), lease), callTime);
+    private LockKey createKey(Disruption claimant, LeaseId lease) throws CoordinationException {
+        String key = keys.restartLockKey(lease);
+        return CoordinationException.call("the queue for the restart lock cannot be joined", () -> {
+            etcd.commit(Transaction.begin().ifAbsent(key).put(key, VersionedJson.write(claimant), lease), callTimeout);
             // Read even if the condition failed, because an earlier attempt of this call may have created the key.
-            return etcd.get(key, callTime)
-                    .map(made -> new Place(key, made.createRevision(), lease))
+            return etcd.get(key, callTimeout)
+                    .map(created -> new LockKey(key, created.createRevision(), lease))
                     .orElseThrow(() -> new CoordinationException(
                             "the lease for the restart lock expired before the queue was joined"));
         });
@@ -202,17 +204,17 @@ public final class RestartLock {
      * Revokes the lease, so that its place disappears at once. If that fails, the place disappears when the lease
      * expires.
      */
-    private void leave(LeaseId lease) {
+    private void revoke(LeaseId lease) {
         try {
-            etcd.ask(callTime, (member, deadline) -> {
-                member.revokeLease(lease, deadline);
+            etcd.ask(callTimeout, (member, timeout) -> {
+                member.revokeLease(lease, timeout);
                 return lease;
             });
         } catch (EtcdException e) {
             log.warn(
                     "lease {} could not be revoked; it expires within {} s: {}",
                     lease.hex(),
-                    timeToLive.toSeconds(),
+                    leaseTtl.toSeconds(),
                     e.getMessage());
         }
     }
@@ -220,26 +222,26 @@ public final class RestartLock {
     /** This agent's place in the queue. A separate thread keeps it alive until it is closed, which leaves the queue. */
     public final class Claim implements AutoCloseable {
 
-        private final Place place;
-        private final Listener listener = listeners.get();
-        private final Time.Signal news = time.signal();
+        private final LockKey lockKey;
+        private final Listener listener = listenerFactory.get();
+        private final Time.Signal wakeUp = time.signal();
         private final Time.Signal closing = time.signal();
         private volatile boolean closed;
 
         // Written by the keep-alive thread. Invariant: trustedUntil never exceeds the time at which a keep-alive that
         // etcd confirmed was sent, plus the time to live, minus a margin.
-        private volatile long trustedUntil;
-        private volatile boolean gone;
+        private volatile long validUntilNanos;
+        private volatile boolean leaseExpired;
 
-        /** @param leaseAskedAt when its lease was requested, by the monotonic clock */
-        private Claim(Place place, long leaseAskedAt) {
-            this.place = place;
-            this.trustedUntil = leaseAskedAt + trust(timeToLive);
-            time.start("lease-" + place.lease().hex(), this::keepAlive);
+        /** @param leaseRequestedNanos when its lease was requested, by the monotonic clock */
+        private Claim(LockKey lockKey, long leaseRequestedNanos) {
+            this.lockKey = lockKey;
+            this.validUntilNanos = leaseRequestedNanos + validityNanos(leaseTtl);
+            time.start("lease-" + lockKey.lease().hex(), this::keepAlive);
         }
 
-        public Place place() {
-            return place;
+        public LockKey createKey() {
+            return lockKey;
         }
 
         /**
@@ -249,48 +251,48 @@ public final class RestartLock {
          * confirmed was <em>sent</em>, less a margin. etcd keeps the lease at least that long, and longer after each
          * change of leader.
          */
-        public Duration trustedFor() {
-            return gone ? Duration.ZERO : Duration.ofNanos(trustedUntil - time.nanos());
+        public Duration remainingValidity() {
+            return leaseExpired ? Duration.ZERO : Duration.ofNanos(validUntilNanos - time.nanos());
         }
 
         /** Whether the place is gone, or may be. */
-        public boolean lost() {
-            return trustedFor().compareTo(Duration.ZERO) <= 0;
+        public boolean isLost() {
+            return remainingValidity().compareTo(Duration.ZERO) <= 0;
         }
 
-        private long trust(Duration given) {
-            Duration counted = given.compareTo(timeToLive) < 0 ? given : timeToLive;
-            return counted.minus(timeToLive.dividedBy(10)).toNanos();
+        private long validityNanos(Duration grantedTtl) {
+            Duration effectiveTtl = grantedTtl.compareTo(leaseTtl) < 0 ? grantedTtl : leaseTtl;
+            return effectiveTtl.minus(leaseTtl.dividedBy(10)).toNanos();
         }
 
         private void keepAlive() {
-            Duration pause = timeToLive.dividedBy(3);
+            Duration delay = leaseTtl.dividedBy(3);
             try {
-                while (!closing.await(pause) && !gone) {
-                    pause = prolonged() ? timeToLive.dividedBy(3) : KEEP_ALIVE_RETRY;
+                while (!closing.await(delay) && !leaseExpired) {
+                    delay = renewLease() ? leaseTtl.dividedBy(3) : KEEP_ALIVE_RETRY_DELAY;
                 }
             } catch (InterruptedException e) {
                 Thread.currentThread().interrupt();
             }
         }
 
-        private boolean prolonged() {
-            long sent = time.nanos();
+        private boolean renewLease() {
+            long sentNanos = time.nanos();
             try {
-                Duration given =
-                        etcd.ask(KEEP_ALIVE_TIME, (member, deadline) -> member.keepAlive(place.lease(), deadline));
-                trustedUntil = Math.max(trustedUntil, sent + trust(given));
+                Duration grantedTtl =
+                        etcd.ask(KEEP_ALIVE_TIMEOUT, (member, timeout) -> member.keepAlive(lockKey.lease(), timeout));
+                validUntilNanos = Math.max(validUntilNanos, sentNanos + validityNanos(grantedTtl));
                 return true;
             } catch (EtcdException e) {
-                gone = e.kind() == EtcdException.Kind.NOT_FOUND;
+                leaseExpired = e.kind() == EtcdException.Kind.NOT_FOUND;
                 if (!closed) {
                     log.warn(
                             "the restart lock's lease {} {}",
-                            place.lease().hex(),
-                            gone
+                            lockKey.lease().hex(),
+                            leaseExpired
                                     ? "is gone: it expired or was revoked"
                                     : "could not be kept alive; the lock is valid for another "
-                                            + trustedFor().toMillis() + " ms: " + e.getMessage());
+                                            + remainingValidity().toMillis() + " ms: " + e.getMessage());
                 }
                 return false;
             }
@@ -298,7 +300,7 @@ public final class RestartLock {
 
         /** Makes {@link #await} read the queue again at once. */
         public void wake() {
-            news.raise();
+            wakeUp.raise();
         }
 
         /**
@@ -307,38 +309,38 @@ public final class RestartLock {
          * @return whether the lock is held; false if the caller gave up
          * @throws CoordinationException when the place in the queue is lost
          */
-        public boolean await(Waiting waiting) throws CoordinationException, InterruptedException {
-            listener.waits();
-            long waitedFor = 0;
-            while (!waiting.givenUp()) {
-                Optional<Queue> queue = readQueue();
+        public boolean await(WaitHandler handler) throws CoordinationException, InterruptedException {
+            listener.onWaiting();
+            long lastPredecessorRevision = 0;
+            while (!handler.isCanceled()) {
+                Optional<LockQueue> queue = readQueue();
                 if (queue.isPresent()) {
-                    if (!queue.get().contains(place)) {
+                    if (!queue.get().contains(lockKey)) {
                         throw new CoordinationException("the place in the queue for the restart lock was lost:"
                                 + " the lease expired or was revoked; nothing was stopped");
                     }
-                    Optional<KeyValue> predecessor = queue.get().predecessor(place);
+                    Optional<KeyValue> predecessor = queue.get().predecessor(lockKey);
                     if (predecessor.isEmpty()) {
-                        listener.holds();
+                        listener.onAcquired();
                         return true;
                     }
-                    if (predecessor.get().createRevision() != waitedFor) {
-                        waitedFor = predecessor.get().createRevision();
-                        waiting.waitingFor(
-                                predecessor.get(), queue.get().places().indexOf(predecessor.get()) + 1);
+                    if (predecessor.get().createRevision() != lastPredecessorRevision) {
+                        lastPredecessorRevision = predecessor.get().createRevision();
+                        handler.onWaitingFor(
+                                predecessor.get(), queue.get().entries().indexOf(predecessor.get()) + 1);
                     }
                 }
-                news.await(LOOK_AGAIN);
+                wakeUp.await(POLL_INTERVAL);
             }
             return false;
         }
 
         /** Reads the queue; empty if no member answered. The place is lost only when its lease ends. */
-        private Optional<Queue> readQueue() throws CoordinationException {
+        private Optional<LockQueue> readQueue() throws CoordinationException {
             try {
                 return Optional.of(queue());
             } catch (CoordinationException e) {
-                if (lost()) {
+                if (isLost()) {
                     throw e;
                 }
                 return Optional.empty();
@@ -349,8 +351,8 @@ public final class RestartLock {
         public void close() {
             closed = true;
             closing.raise();
-            leave(place.lease());
-            listener.left();
+            revoke(lockKey.lease());
+            listener.onReleased();
         }
     }
 }

@@ -1,6 +1,6 @@
 package io.etcdagent.daemon.coordination;
 
-import io.etcdagent.daemon.coordination.SharedState.CachedDisruption.Content;
+import io.etcdagent.daemon.coordination.SharedState.CachedDisruption.State;
 import io.etcdagent.daemon.etcd.EtcdConnection;
 import io.etcdagent.daemon.etcd.EtcdException;
 import io.etcdagent.daemon.etcd.EtcdFailover;
@@ -34,22 +34,22 @@ public final class SharedState extends EtcdFailover implements AutoCloseable {
      * @param age the time since that read, or since this agent started if there was none, by the monotonic clock
      * @param failure why the last attempt to read the record failed; empty if it succeeded
      */
-    public record CachedDisruption(Content content, Duration age, Optional<String> failure) {
+    public record CachedDisruption(State state, Duration age, Optional<String> failure) {
 
         /** What the last successful read found. */
-        public sealed interface Content {
+        public sealed interface State {
 
             /** The record has not been read since this agent started. */
-            record NeverRead() implements Content {}
+            record NeverRead() implements State {}
 
             /** There was no record: no member was down on purpose. */
-            record NoRecord() implements Content {}
+            record Absent() implements State {}
 
             /** There was a record. */
-            record Present(DisruptionRecord.Standing standing) implements Content {}
+            record Present(DisruptionRecord.StoredDisruption stored) implements State {}
 
             /** There was a record that this agent does not understand. */
-            record NotUnderstood(String why) implements Content {}
+            record Unsupported(String reason) implements State {}
         }
     }
 
@@ -58,28 +58,28 @@ public final class SharedState extends EtcdFailover implements AutoCloseable {
     /**
      * The pause before the next watch. Without it, a cluster that ends every watch at once would keep a processor busy.
      */
-    private static final Duration RETRY = Duration.ofMillis(300);
+    private static final Duration INITIAL_BACKOFF = Duration.ofMillis(300);
 
     /**
      * The maximum age of a cached value. A member that is cut off from the others keeps its watches open for a while,
      * but reports nothing.
      */
-    private static final Duration READ_AGAIN_AFTER = Duration.ofMinutes(1);
+    private static final Duration CACHE_TTL = Duration.ofMinutes(1);
 
-    private interface Read {
-        List<KeyValue> now() throws EtcdException;
+    private interface Loader {
+        List<KeyValue> load() throws EtcdException;
     }
 
-    private record Known(List<KeyValue> found, Deadline readAgain) {}
+    private record CacheEntry(List<KeyValue> values, Deadline expiry) {}
 
-    private record Listener(String prefix, Runnable news) {}
+    private record Listener(String prefix, Runnable callback) {}
 
-    private record Look(Content content, long atNanos, Optional<String> failure) {}
+    private record PollResult(State state, long atNanos, Optional<String> failure) {}
 
-    private enum Watching {
-        NOT,
-        BEGUN,
-        IN_PLACE
+    private enum WatchState {
+        DISCONNECTED,
+        CONNECTING,
+        ESTABLISHED
     }
 
     private final String prefix;
@@ -91,37 +91,37 @@ public final class SharedState extends EtcdFailover implements AutoCloseable {
 
     // Guarded by "this". Invariant: every cached value was read while the current watch was active, and that watch has
     // not reported a change to it since.
-    private final Map<String, Known> known = new HashMap<>();
-    private long changes;
+    private final Map<String, CacheEntry> cache = new HashMap<>();
+    private long invalidationCount;
 
-    private volatile Watching watching = Watching.NOT;
+    private volatile WatchState watchState = WatchState.DISCONNECTED;
     private volatile Optional<EtcdConnection.Watch> watch = Optional.empty();
-    private volatile Look look;
+    private volatile PollResult lastPoll;
 
     // Used only by the loop's thread.
-    private Deadline watchAgain;
-    private int turn;
+    private Deadline nextWatchAttempt;
+    private int nextMemberIndex;
 
     /**
      * Doubled after each failure: if a login is refused, each attempt makes etcd check a password, which is expensive.
      */
-    private Duration retry = RETRY;
+    private Duration backoff = INITIAL_BACKOFF;
 
     /**
      * Makes no call to etcd before {@link #start}, except to read a value for a caller.
      *
      * @param interval the pause between two reads of the disruption record
      */
-    public SharedState(EtcdFailover etcd, Keys keys, Duration callTime, Duration interval, Time time) {
+    public SharedState(EtcdFailover etcd, Keys keys, Duration callTimeout, Duration interval, Time time) {
         super(etcd);
         this.prefix = keys.prefix() + "/";
-        this.record = new DisruptionRecord(this, keys, callTime);
+        this.record = new DisruptionRecord(this, keys, callTimeout);
         this.interval = interval;
         this.time = time;
-        this.loop = new Loop("shared-state", this::lookAgain, time);
-        this.look = new Look(new Content.NeverRead(), time.nanos(), Optional.empty());
-        this.watchAgain = time.after(Duration.ZERO);
-        listen(keys.disruption(), loop::wake);
+        this.loop = new Loop("shared-state", this::poll, time);
+        this.lastPoll = new PollResult(new State.NeverRead(), time.nanos(), Optional.empty());
+        this.nextWatchAttempt = time.after(Duration.ZERO);
+        addListener(keys.disruption(), loop::wake);
     }
 
     public void start() {
@@ -131,129 +131,132 @@ public final class SharedState extends EtcdFailover implements AutoCloseable {
     /**
      * Calls the listener whenever a key under a prefix has changed, or may have changed because a watch began or ended.
      *
-     * @param news called from any thread; must return at once
+     * @param callback called from any thread; must return at once
      */
-    public void listen(String under, Runnable news) {
-        listeners.add(new Listener(under, news));
+    public void addListener(String keyPrefix, Runnable callback) {
+        listeners.add(new Listener(keyPrefix, callback));
     }
 
     @Override
-    public Optional<KeyValue> get(String key, Duration total) throws EtcdException {
-        return read(key, () -> super.get(key, total).stream().toList()).stream().findFirst();
+    public Optional<KeyValue> get(String key, Duration timeout) throws EtcdException {
+        return readThrough(key, () -> super.get(key, timeout).stream().toList()).stream()
+                .findFirst();
     }
 
     @Override
-    public List<KeyValue> list(String under, Duration total) throws EtcdException {
-        return read(under, () -> super.list(under, total));
+    public List<KeyValue> list(String keyPrefix, Duration timeout) throws EtcdException {
+        return readThrough(keyPrefix, () -> super.list(keyPrefix, timeout));
     }
 
-    private List<KeyValue> read(String place, Read read) throws EtcdException {
-        long before;
+    private List<KeyValue> readThrough(String cacheKey, Loader loader) throws EtcdException {
+        long previous;
         synchronized (this) {
-            Known last = known.get(place);
-            if (last != null && !last.readAgain().passed()) {
-                return last.found();
+            CacheEntry cached = cache.get(cacheKey);
+            if (cached != null && !cached.expiry().isExpired()) {
+                return cached.values();
             }
-            before = changes;
+            previous = invalidationCount;
         }
-        List<KeyValue> found = read.now();
+        List<KeyValue> values = loader.load();
         synchronized (this) {
-            if (watching == Watching.IN_PLACE && changes == before) {
-                known.put(place, new Known(found, time.after(READ_AGAIN_AFTER)));
+            if (watchState == WatchState.ESTABLISHED && invalidationCount == previous) {
+                cache.put(cacheKey, new CacheEntry(values, time.after(CACHE_TTL)));
             }
         }
-        return found;
+        return values;
     }
 
     /** Drops the affected values from the cache, and notifies their listeners. */
-    private void forget(Predicate<String> concerned) {
+    private void invalidate(Predicate<String> isAffected) {
         synchronized (this) {
-            changes++;
-            known.keySet().removeIf(concerned);
+            invalidationCount++;
+            cache.keySet().removeIf(isAffected);
         }
         listeners.stream()
-                .filter(listener -> concerned.test(listener.prefix()))
-                .forEach(listener -> listener.news().run());
+                .filter(listener -> isAffected.test(listener.prefix()))
+                .forEach(listener -> listener.callback().run());
     }
 
-    private Duration lookAgain() {
-        keepWatching();
-        Look before = look;
-        look = read(before);
-        tell(before.content(), look.content());
-        boolean waitsForEtcd = watching == Watching.NOT || look.content() instanceof Content.NeverRead;
-        Duration pause = waitsForEtcd && retry.compareTo(interval) < 0 ? retry : interval;
-        retry = waitsForEtcd ? pause.multipliedBy(2) : RETRY;
-        return pause;
+    private Duration poll() {
+        ensureWatch();
+        PollResult previous = lastPoll;
+        lastPoll = readThrough(previous);
+        logChange(previous.state(), lastPoll.state());
+        boolean disconnected = watchState == WatchState.DISCONNECTED || lastPoll.state() instanceof State.NeverRead;
+        Duration delay = disconnected && backoff.compareTo(interval) < 0 ? backoff : interval;
+        backoff = disconnected ? delay.multipliedBy(2) : INITIAL_BACKOFF;
+        return delay;
     }
 
     /** Starts a watch if there is none, each time at another member. */
-    private void keepWatching() {
+    private void ensureWatch() {
         List<EtcdConnection> members = members();
-        if (watching != Watching.NOT || members.isEmpty() || !watchAgain.passed()) {
+        if (watchState != WatchState.DISCONNECTED || members.isEmpty() || !nextWatchAttempt.isExpired()) {
             return;
         }
-        watchAgain = time.after(RETRY);
-        watching = Watching.BEGUN;
-        EtcdConnection member = members.get(Math.floorMod(turn++, members.size()));
+        nextWatchAttempt = time.after(INITIAL_BACKOFF);
+        watchState = WatchState.CONNECTING;
+        EtcdConnection member = members.get(Math.floorMod(nextMemberIndex++, members.size()));
         watch = Optional.of(member.watch(prefix, new EtcdConnection.WatchListener() {
             @Override
             public void started() {
-                watching = Watching.IN_PLACE;
-                forget(place -> true);
+                watchState = WatchState.ESTABLISHED;
+                invalidate(cacheKey -> true);
             }
 
             @Override
             public void changed(List<String> keys) {
-                forget(place -> keys.stream().anyMatch(key -> key.startsWith(place)));
+                invalidate(cacheKey -> keys.stream().anyMatch(key -> key.startsWith(cacheKey)));
             }
 
             @Override
-            public void ended(EtcdException why) {
-                watching = Watching.NOT;
-                forget(place -> true);
+            public void ended(EtcdException reason) {
+                watchState = WatchState.DISCONNECTED;
+                invalidate(cacheKey -> true);
             }
         }));
     }
 
-    private Look read(Look before) {
-        long asked = time.nanos();
+    private PollResult readThrough(PollResult previous) {
+        long startNanos = time.nanos();
         try {
-            Content content = record.read().<Content>map(Content.Present::new).orElseGet(Content.NoRecord::new);
-            return new Look(content, asked, Optional.empty());
-        } catch (CoordinationException.NotUnderstood e) {
-            return new Look(new Content.NotUnderstood(e.getMessage()), asked, Optional.empty());
+            State state = record.read().<State>map(State.Present::new).orElseGet(State.Absent::new);
+            return new PollResult(state, startNanos, Optional.empty());
+        } catch (CoordinationException.UnsupportedFormatException e) {
+            return new PollResult(new State.Unsupported(e.getMessage()), startNanos, Optional.empty());
         } catch (CoordinationException e) {
-            return new Look(before.content(), before.atNanos(), Optional.of(e.getMessage()));
+            return new PollResult(previous.state(), previous.atNanos(), Optional.of(e.getMessage()));
         }
     }
 
     /** The disruption record as it was last read. Does not wait for etcd. */
     public CachedDisruption disruption() {
-        Look newest = look;
-        Duration age = Duration.ofNanos(Math.max(0, time.nanos() - newest.atNanos()));
-        return new CachedDisruption(newest.content(), age, newest.failure());
+        PollResult latest = lastPoll;
+        Duration age = Duration.ofNanos(Math.max(0, time.nanos() - latest.atNanos()));
+        return new CachedDisruption(latest.state(), age, latest.failure());
     }
 
     /** Logs each record once; the agent that runs the operation logs its phases. */
-    private static void tell(Content before, Content now) {
-        if (subject(now).equals(subject(before))) {
+    private static void logChange(State previous, State current) {
+        if (subject(current).equals(subject(previous))) {
             return;
         }
-        if (now instanceof Content.Present present) {
-            log.info("{}", present.standing().disruption().describe());
+        if (current instanceof State.Present present) {
+            log.info("{}", present.stored().disruption().describe());
         } else {
             log.info(
                     "{}",
-                    now instanceof Content.NotUnderstood not ? not.why() : "there is no disruption record any more");
+                    current instanceof State.Unsupported unsupported
+                            ? unsupported.reason()
+                            : "there is no disruption record any more");
         }
     }
 
-    private static String subject(Content content) {
-        if (content instanceof Content.Present present) {
-            return present.standing().disruption().operation();
+    private static String subject(State state) {
+        if (state instanceof State.Present present) {
+            return present.stored().disruption().operation();
         }
-        return content instanceof Content.NotUnderstood not ? not.why() : "";
+        return state instanceof State.Unsupported unsupported ? unsupported.reason() : "";
     }
 
     @Override

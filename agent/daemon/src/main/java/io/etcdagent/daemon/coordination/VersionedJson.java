@@ -31,23 +31,23 @@ public final class VersionedJson {
      * Reads a value.
      *
      * @param type a public record, because its fields are checked one by one
-     * @param where the key in etcd or the file, for the error message
+     * @param source the key in etcd or the file, for the error message
      */
-    public static <T extends Record> T read(String json, Class<T> type, String where) throws CoordinationException {
+    public static <T extends Record> T read(String json, Class<T> type, String source) throws CoordinationException {
         byte[] bytes = json.getBytes(StandardCharsets.UTF_8);
         try {
             int version = Messages.read(bytes, Versioned.class).version();
             if (version != VERSION) {
-                throw new CoordinationException.NotUnderstood(
-                        where + " has version " + version + ", and this agent knows version " + VERSION
+                throw new CoordinationException.UnsupportedFormatException(
+                        source + " has version " + version + ", and this agent knows version " + VERSION
                                 + " only; it was written by another version of etcd-agent: upgrade the agent on this"
                                 + " node",
                         null);
             }
             return Messages.read(bytes, type);
         } catch (MalformedMessageException e) {
-            throw new CoordinationException.NotUnderstood(
-                    where + " does not contain what etcd-agent writes there: " + e.getMessage(), e);
+            throw new CoordinationException.UnsupportedFormatException(
+                    source + " does not contain what etcd-agent writes there: " + e.getMessage(), e);
         }
     }
 
@@ -55,15 +55,15 @@ public final class VersionedJson {
      * Reads a value that this agent acts on, or writes back. An unknown field may be a restriction that a newer agent
      * has added, so it makes the value one that is not understood.
      */
-    public static <T extends Record> T readStrictly(String json, Class<T> type, String where)
+    public static <T extends Record> T readStrict(String json, Class<T> type, String source)
             throws CoordinationException {
-        read(json, type, where);
+        read(json, type, source);
         try {
             return Messages.readStrict(
                     VERSION_FIELD.matcher(json).replaceFirst("").getBytes(StandardCharsets.UTF_8), type);
         } catch (MalformedMessageException e) {
-            throw new CoordinationException.NotUnderstood(
-                    where + " has a field that this agent does not know (" + e.getMessage()
+            throw new CoordinationException.UnsupportedFormatException(
+                    source + " has a field that this agent does not know (" + e.getMessage()
                             + "); it was written by a newer etcd-agent: upgrade the agent on this node",
                     e);
         }

@@ -84,7 +84,7 @@ public final class SnapshotFile {
                 long bytes = Files.size(partFile);
                 verifyDatabase(partFile, bytes - SnapshotChecksum.BYTES);
                 Files.move(partFile, path, StandardCopyOption.ATOMIC_MOVE);
-                AtomicFile.syncDirectoryOf(path);
+                AtomicFile.syncParent(path);
                 return new VerifiedSnapshot(path, bytes, sha256);
             } finally {
                 Files.deleteIfExists(partFile);

@@ -130,7 +130,7 @@ public final class DiskReader {
             BoltCheck.Result result = KeyStore.read(
                             file,
                             store -> store.check(() -> {
-                                if (deadline.passed()) {
+                                if (deadline.isExpired()) {
                                     throw new UncheckedIOException(new IOException("timed out"));
                                 }
                             }))
@@ -153,7 +153,7 @@ public final class DiskReader {
         List<String> segments = MemberFiles.segments(memberFiles.wal());
         Deadline deadline = Deadline.after(READ_TIMEOUT, nanoClock);
         WalSummary summary = WalSummary.of(memberFiles, locks, () -> {
-            if (deadline.passed()) {
+            if (deadline.isExpired()) {
                 throw new IOException("it was not read to its end within " + READ_TIMEOUT.toSeconds()
                         + " s; to read all of it: etcd-agentctl wal summary --dir " + memberFiles.wal());
             }

@@ -249,7 +249,7 @@ public final class EtcdDiscovery {
 
     static ConfigProblem unreadable(String owner, Path file, IOException e) {
         String reason = e instanceof AccessDeniedException
-                ? ReadAccess.refused(file)
+                ? ReadAccess.describeDenial(file)
                 : e instanceof NoSuchFileException ? "it does not exist" : String.valueOf(e.getMessage());
         return ConfigProblem.blocking(file + ", with the settings of " + owner + ", cannot be read: " + reason, "");
     }

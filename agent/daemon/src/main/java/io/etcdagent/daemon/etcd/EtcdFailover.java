@@ -87,12 +87,12 @@ public class EtcdFailover {
         Deadline deadline = Deadline.after(total, nanoClock);
         Optional<EtcdException> last = Optional.empty();
         for (EtcdConnection member : order.get()) {
-            if (deadline.passed()) {
+            if (deadline.isExpired()) {
                 break;
             }
             try {
-                check.allow(member, deadline.atMost(perMember));
-                return call.at(member, deadline.atMost(perMember));
+                check.allow(member, deadline.remainingAtMost(perMember));
+                return call.at(member, deadline.remainingAtMost(perMember));
             } catch (EtcdException e) {
                 if (isAnswerOfTheCluster(e)) {
                     throw e;

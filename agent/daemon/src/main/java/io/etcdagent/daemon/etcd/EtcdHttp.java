@@ -102,7 +102,7 @@ public final class EtcdHttp {
         } catch (UnknownHostException e) {
             throw new IOException("no address is known for host " + UrlHost.of(endpoint), e);
         } catch (IOException e) {
-            throw deadline.passed() ? new IOException("no answer within " + timeout.toMillis() + " ms", e) : e;
+            throw deadline.isExpired() ? new IOException("no answer within " + timeout.toMillis() + " ms", e) : e;
         }
     }
 

@@ -44,7 +44,7 @@ public record EtcdLogin(String user, Path passwordFile) {
             throw new IOException(
                     passwordFile + ": no such file; it should contain the password of etcd's user " + user, e);
         } catch (AccessDeniedException e) {
-            throw new IOException(passwordFile + ": " + ReadAccess.refused(passwordFile), e);
+            throw new IOException(passwordFile + ": " + ReadAccess.describeDenial(passwordFile), e);
         }
     }
 }

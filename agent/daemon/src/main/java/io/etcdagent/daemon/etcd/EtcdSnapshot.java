@@ -42,7 +42,8 @@ record EtcdSnapshot(StatusMapping failures, Deadline end, Duration progress) {
         try {
             Deadline nextBytes = Deadline.after(progress, end.clock());
             while (true) {
-                long nanos = end.atMost(nextBytes.atMost(progress)).toNanos();
+                long nanos =
+                        end.remainingAtMost(nextBytes.remainingAtMost(progress)).toNanos();
                 SnapshotResponse part = EtcdCalls.await(() -> call.read(nanos, TimeUnit.NANOSECONDS));
                 if (part == null) {
                     return bytes;
@@ -58,8 +59,9 @@ record EtcdSnapshot(StatusMapping failures, Deadline end, Duration progress) {
             if (e.getStatus().getCode() != Status.Code.DEADLINE_EXCEEDED) {
                 throw e;
             }
-            String why =
-                    end.passed() ? "it took too long" : "no data was received for " + StatusMapping.seconds(progress);
+            String why = end.isExpired()
+                    ? "it took too long"
+                    : "no data was received for " + StatusMapping.seconds(progress);
             throw failures.exception(
                     Kind.TIMEOUT, "\"" + WHAT + "\" was given up: " + why + "; " + bytes + " bytes had come", e);
         } finally {

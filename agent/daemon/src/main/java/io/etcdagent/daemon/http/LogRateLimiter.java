@@ -43,7 +43,7 @@ final class LogRateLimiter {
 
     /** Whether one more line about that client may be written. */
     synchronized boolean tryAcquire(String client) {
-        if (windowEnd.passed()) {
+        if (windowEnd.isExpired()) {
             counts.clear();
             windowEnd = Deadline.after(WINDOW, nanoClock);
         }

@@ -235,7 +235,7 @@ public final class UnixListener implements AutoCloseable {
         private static final Path PASSWD = Path.of("/etc/passwd");
 
         static LocalUsers read() throws IOException {
-            int agentUid = ReadAccess.ownUid();
+            int agentUid = ReadAccess.effectiveUid();
             try {
                 return new LocalUsers(agentUid, parsePasswd(Files.readAllLines(PASSWD, StandardCharsets.ISO_8859_1)));
             } catch (IOException e) {

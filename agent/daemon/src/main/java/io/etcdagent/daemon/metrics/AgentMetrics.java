@@ -238,8 +238,8 @@ public final class AgentMetrics {
 
     static void disruption(PrometheusText page, CachedDisruption latest) {
         page.put("etcd_agent_disruption_read_age_seconds", latest.age());
-        if (latest.content() instanceof CachedDisruption.Content.Present present) {
-            Disruption record = present.standing().disruption();
+        if (latest.state() instanceof CachedDisruption.State.Present present) {
+            Disruption record = present.stored().disruption();
             String name = record.memberName();
             String id = record.memberId();
             String kind = record.kind().wireName();

@@ -164,12 +164,12 @@ public final class EventCounters {
         private long since;
 
         @Override
-        public void waits() {
+        public void onWaiting() {
             begin(LOCK_WAITING);
         }
 
         @Override
-        public void holds() {
+        public void onAcquired() {
             begin(LOCK_HELD);
         }
 
@@ -182,7 +182,7 @@ public final class EventCounters {
         }
 
         @Override
-        public void left() {
+        public void onReleased() {
             synchronized (EventCounters.this) {
                 claims.remove(this);
             }

@@ -6,7 +6,7 @@ import io.etcdagent.daemon.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.daemon.gates.Gate;
 import io.etcdagent.daemon.gates.StartGates;
 import io.etcdagent.daemon.time.Deadline;
-import io.etcdagent.daemon.time.Pulse;
+import io.etcdagent.daemon.time.Heartbeat;
 import io.etcdagent.daemon.unit.Hooks;
 import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.daemon.unit.UnitState;
@@ -63,11 +63,12 @@ final class CrashRecovery {
     private static final String WAY_BACK = "; start it with: etcd-agentctl start";
 
     /** What the journal and the disruption record say about this node. */
-    private record Left(LocalNode node, Optional<JournalEntry> running, Optional<DisruptionRecord.Standing> record) {}
+    private record Left(
+            LocalNode node, Optional<JournalEntry> running, Optional<DisruptionRecord.StoredDisruption> record) {}
 
     private final Dependencies deps;
     private final Procedures procedures;
-    private final Pulse pulse;
+    private final Heartbeat pulse;
 
     /** Shared by all passes, because a member may be down for hours and a pass takes seconds. */
     private final RescueTimerRenewal timer;
@@ -77,7 +78,7 @@ final class CrashRecovery {
 
     private Optional<Deadline> stepUnseenUntil = Optional.empty();
 
-    CrashRecovery(Dependencies deps, Procedures procedures, Pulse pulse) {
+    CrashRecovery(Dependencies deps, Procedures procedures, Heartbeat pulse) {
         this.deps = deps;
         this.procedures = procedures;
         this.pulse = pulse;
@@ -128,7 +129,7 @@ final class CrashRecovery {
                     .<PendingWork>map(stop -> new PendingWork.StoppedOnPurpose(words("its member", stop)))
                     .orElseGet(PendingWork.MemberUnknown::new);
         }
-        Optional<DisruptionRecord.Standing> record;
+        Optional<DisruptionRecord.StoredDisruption> record;
         try {
             record = ownRecord(node.get());
         } catch (CoordinationException e) {
@@ -149,7 +150,7 @@ final class CrashRecovery {
     }
 
     private PendingWork finish(Left left, Optional<JournalEntry> last) throws JournalException, InterruptedException {
-        Optional<Disruption> disruption = left.record().map(DisruptionRecord.Standing::disruption);
+        Optional<Disruption> disruption = left.record().map(DisruptionRecord.StoredDisruption::disruption);
         // If the start could not be written to the journal, the record still has its phase.
         boolean startBegan = disruption
                 .filter(record -> record.kind().startBegan(record.phase()))
@@ -159,7 +160,7 @@ final class CrashRecovery {
         }
         // Only the record shows a stop that no start has ended; the journal does not know it.
         boolean stoppedByRecordAlone = disruption
-                .filter(Disruption::keepsDown)
+                .filter(Disruption::keepsMemberDown)
                 .filter(record -> last.filter(
                                 known -> known.running() || known.operation().equals(record.operation()))
                         .isEmpty())
@@ -194,7 +195,7 @@ final class CrashRecovery {
         return !undone && record.kind().mayHaveTouchedEtcd(record.phase());
     }
 
-    private Optional<DisruptionRecord.Standing> ownRecord(LocalNode node) throws CoordinationException {
+    private Optional<DisruptionRecord.StoredDisruption> ownRecord(LocalNode node) throws CoordinationException {
         return deps.record().read().filter(standing -> node.owns(standing.disruption()));
     }
 
@@ -326,7 +327,7 @@ final class CrashRecovery {
                 log.info("the step {}, started before this agent was restarted, is still running", name);
                 stepDeadline = Optional.of(deps.time().after(deps.stepTimeout()));
             }
-            if (ended.isEmpty() && !stepDeadline.get().passed()) {
+            if (ended.isEmpty() && !stepDeadline.get().isExpired()) {
                 stepUnseenUntil = Optional.empty();
                 // The process that armed the timer is gone, perhaps for almost five minutes, so the timer may be about
                 // to elapse.
@@ -345,7 +346,7 @@ final class CrashRecovery {
         } catch (UnitException e) {
             // A single failed look proves nothing.
             stepUnseenUntil = stepUnseenUntil.or(() -> Optional.of(deps.time().after(STEP_UNSEEN_FOR)));
-            boolean wait = !stepUnseenUntil.get().passed();
+            boolean wait = !stepUnseenUntil.get().isExpired();
             log.warn(
                     "{} whether the step {} has ended: {}",
                     wait ? "checking again" : "continuing without knowing",
@@ -381,7 +382,7 @@ final class CrashRecovery {
             return new PendingWork.StoppedOnPurpose(
                     words + "; its disruption record was removed, so other members can be stopped");
         }
-        DisruptionRecord.Standing record = left.record().get();
+        DisruptionRecord.StoredDisruption record = left.record().get();
         if (record.disruption().operation().equals(stop.operation())
                 && record.disruption().phase() != Phase.HOOK) {
             completeRecord(record);
@@ -394,7 +395,7 @@ final class CrashRecovery {
      * that was done. By this phase etcd-agentctl reboot-lock recognizes a lock that is held, and a member that must not
      * be started.
      */
-    private void completeRecord(DisruptionRecord.Standing record) {
+    private void completeRecord(DisruptionRecord.StoredDisruption record) {
         try {
             deps.record().advance(record, Phase.HOOK);
         } catch (CoordinationException e) {
@@ -462,7 +463,7 @@ final class CrashRecovery {
     private static boolean isOnlyDefragmented(Left left) {
         return left.running().filter(JournalEntry::mayHaveStopped).isEmpty()
                 && left.record()
-                        .filter(standing -> standing.disruption().neverStops())
+                        .filter(standing -> standing.disruption().leavesEtcdRunning())
                         .isPresent();
     }
 
@@ -484,7 +485,7 @@ final class CrashRecovery {
 
                     @Override
                     public void waitingFor(List<GateView> closed) {
-                        pulse.beat();
+                        pulse.recordProgress();
                         log.debug("waiting for {}", Gate.summary(closed));
                     }
                 });
@@ -558,10 +559,11 @@ final class CrashRecovery {
     private PendingWork withoutJournal(Optional<LocalNode> node, JournalException unreadable)
             throws InterruptedException {
         try {
-            Optional<DisruptionRecord.Standing> record = node.isPresent() ? ownRecord(node.get()) : Optional.empty();
-            boolean comesBack = record.map(DisruptionRecord.Standing::disruption)
-                    .filter(found -> !found.keepsDown())
-                    .filter(found -> found.neverStops()
+            Optional<DisruptionRecord.StoredDisruption> record =
+                    node.isPresent() ? ownRecord(node.get()) : Optional.empty();
+            boolean comesBack = record.map(DisruptionRecord.StoredDisruption::disruption)
+                    .filter(found -> !found.keepsMemberDown())
+                    .filter(found -> found.leavesEtcdRunning()
                             || start("according to the disruption record this agent may have stopped etcd"))
                     .isPresent();
             if (comesBack) {

@@ -191,7 +191,8 @@ public final class GateCheck implements OperationGates {
 
     /** Returns the state of the restart lock for its holder. */
     public LockState heldLockState(RestartLock.Claim claim) {
-        return new LockState.Held(claim.trustedFor(), deps.lock().timeToLive().dividedBy(LOCK_NEEDED_PART));
+        return new LockState.Held(
+                claim.remainingValidity(), deps.lock().leaseTtl().dividedBy(LOCK_NEEDED_PART));
     }
 
     /**
@@ -233,7 +234,7 @@ public final class GateCheck implements OperationGates {
      */
     private RecordState record(Predicate<Disruption> own) {
         try {
-            Optional<Disruption> standing = deps.record().read().map(DisruptionRecord.Standing::disruption);
+            Optional<Disruption> standing = deps.record().read().map(DisruptionRecord.StoredDisruption::disruption);
             if (standing.isEmpty()) {
                 return new RecordState.None();
             }

@@ -209,7 +209,7 @@ public final class MemberStart {
         if (exited && failureDeadline.isEmpty()) {
             failureDeadline = Optional.of(deps.time().after(FAILURE_TIMEOUT));
         }
-        return exited && failureDeadline.get().passed();
+        return exited && failureDeadline.get().isExpired();
     }
 
     /**
@@ -217,7 +217,7 @@ public final class MemberStart {
      * down. A failure is reported, and the start is tried again later.
      */
     public void startUnlessRunning() {
-        if (nextStart.filter(due -> !due.passed()).isPresent()) {
+        if (nextStart.filter(due -> !due.isExpired()).isPresent()) {
             return;
         }
         harm = Optional.empty();
@@ -304,7 +304,7 @@ public final class MemberStart {
             mismatchDeadline = mismatch
                     ? mismatchDeadline.or(() -> Optional.of(deps.time().after(MISMATCH_TIMEOUT)))
                     : Optional.empty();
-            boolean isOver = mismatch ? mismatchDeadline.orElseThrow().passed() : deadline.passed() && !settles;
+            boolean isOver = mismatch ? mismatchDeadline.orElseThrow().isExpired() : deadline.isExpired() && !settles;
             if (closed.isEmpty() || isOver || isFailure.test(observation)) {
                 return closed;
             }

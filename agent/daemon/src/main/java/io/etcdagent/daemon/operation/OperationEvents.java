@@ -2,7 +2,7 @@ package io.etcdagent.daemon.operation;
 
 import io.etcdagent.daemon.gates.Gate;
 import io.etcdagent.daemon.time.Deadline;
-import io.etcdagent.daemon.time.Pulse;
+import io.etcdagent.daemon.time.Heartbeat;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
@@ -34,7 +34,7 @@ public final class OperationEvents implements MemberStart.Listener {
     private static final Duration SAME_GATES_AGAIN = Duration.ofSeconds(2);
 
     private final Time time;
-    private final Pulse pulse;
+    private final Heartbeat pulse;
     private final long begunAt;
 
     /** How long the operation had taken before this process of the agent continued it. */
@@ -51,7 +51,7 @@ public final class OperationEvents implements MemberStart.Listener {
     private Deadline sayAgain;
 
     /** @param pulse the pulse of the thread that carries out the operation */
-    OperationEvents(JournalEntry entry, String memberName, Pulse pulse, Time time) {
+    OperationEvents(JournalEntry entry, String memberName, Heartbeat pulse, Time time) {
         this.time = time;
         this.pulse = pulse;
         this.begunAt = time.nanos();
@@ -76,7 +76,7 @@ public final class OperationEvents implements MemberStart.Listener {
     }
 
     /** Continues the events that an earlier process of this agent saved, with their numbering. */
-    OperationEvents(List<OperationEvent> earlier, Pulse pulse, Time time) {
+    OperationEvents(List<OperationEvent> earlier, Heartbeat pulse, Time time) {
         this.time = time;
         this.pulse = pulse;
         this.begunAt = time.nanos();
@@ -127,7 +127,7 @@ public final class OperationEvents implements MemberStart.Listener {
 
     /** Gives a sign of life without an event. */
     public void stillRunning() {
-        pulse.beat();
+        pulse.recordProgress();
     }
 
     public void enter(Phase phase, String message) {
@@ -142,9 +142,9 @@ public final class OperationEvents implements MemberStart.Listener {
     /** Publishes an event at once if different gates are closed than before, otherwise every few seconds. */
     @Override
     public synchronized void waitingFor(List<GateView> closed) {
-        pulse.beat();
+        pulse.recordProgress();
         String names = Gate.joinNames(closed);
-        if (!names.equals(waitedFor) || sayAgain.passed()) {
+        if (!names.equals(waitedFor) || sayAgain.isExpired()) {
             waitedFor = names;
             sayAgain = time.after(SAME_GATES_AGAIN);
             // The time left to settle changes at every look, which is not worth an event.
@@ -188,7 +188,7 @@ public final class OperationEvents implements MemberStart.Listener {
     }
 
     private void publish() {
-        pulse.beat();
+        pulse.recordProgress();
         boolean over = view.state() != OperationState.RUNNING;
         List<GateView> failedGates = Gate.failed(view.gates());
         String message = over && !failedGates.isEmpty()

@@ -77,7 +77,7 @@ public final class OperationRun {
      * This operation's own record, or that of an earlier one on this member, which stays as it is until
      * {@link #takeOverRecord}.
      */
-    private Optional<DisruptionRecord.Standing> record = Optional.empty();
+    private Optional<DisruptionRecord.StoredDisruption> record = Optional.empty();
 
     /** Whether this operation has tried to write a record of its own. */
     private boolean recordTried;
@@ -356,9 +356,9 @@ public final class OperationRun {
     // ---- the disruption record ----
 
     /** Writes the disruption record, under the lock and only if there is none. */
-    void writeRecord(RestartLock.Place place) throws CoordinationException {
+    void writeRecord(RestartLock.LockKey place) throws CoordinationException {
         recordTried = true;
-        record = Optional.of(deps.record().mark(place, disruption()));
+        record = Optional.of(deps.record().create(place, disruption()));
     }
 
     /** What other agents see of this operation, in the disruption record and in the queue for the restart lock. */
@@ -385,7 +385,7 @@ public final class OperationRun {
                 .read()
                 .filter(standing ->
                         isOurs(standing) || standing.disruption().memberId().equals(entry.memberId()));
-        return record.map(DisruptionRecord.Standing::disruption);
+        return record.map(DisruptionRecord.StoredDisruption::disruption);
     }
 
     public void takeOverRecord() throws CoordinationException {
@@ -422,7 +422,7 @@ public final class OperationRun {
      * this member.
      */
     public void removeRecord() throws CoordinationException {
-        Optional<DisruptionRecord.Standing> ours = ownRecord();
+        Optional<DisruptionRecord.StoredDisruption> ours = ownRecord();
         if (ours.isEmpty()) {
             ours = deps.record().read().filter(this::isOurs);
         }
@@ -438,16 +438,16 @@ public final class OperationRun {
     public boolean wasKeptDown() {
         return entry.baselineOrNone().unitDown()
                 || earlier.filter(JournalEntry::keepsDown).isPresent()
-                || record.map(DisruptionRecord.Standing::disruption)
-                        .filter(Disruption::keepsDown)
+                || record.map(DisruptionRecord.StoredDisruption::disruption)
+                        .filter(Disruption::keepsMemberDown)
                         .isPresent();
     }
 
-    private Optional<DisruptionRecord.Standing> ownRecord() {
+    private Optional<DisruptionRecord.StoredDisruption> ownRecord() {
         return record.filter(this::isOurs);
     }
 
-    private boolean isOurs(DisruptionRecord.Standing standing) {
+    private boolean isOurs(DisruptionRecord.StoredDisruption standing) {
         return standing.disruption().operation().equals(id())
                 || (request.kind() == OperationKind.START && node.owns(standing.disruption()));
     }

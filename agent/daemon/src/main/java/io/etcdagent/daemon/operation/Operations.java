@@ -2,7 +2,7 @@ package io.etcdagent.daemon.operation;
 
 import io.etcdagent.daemon.operation.RequestRefused.Why;
 import io.etcdagent.daemon.time.Deadline;
-import io.etcdagent.daemon.time.Pulse;
+import io.etcdagent.daemon.time.Heartbeat;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.protocol.GateId;
@@ -80,7 +80,7 @@ public final class Operations implements AutoCloseable {
     private final OperationHistory history;
     private final Function<OperationKind, Consumer<OperationEvent>> listeners;
     private final Time time;
-    private final Pulse pulse;
+    private final Heartbeat pulse;
     private final CrashRecovery crashRecovery;
     private final Deadline knowsItsMember;
     private final Time.Signal news;
@@ -115,7 +115,7 @@ public final class Operations implements AutoCloseable {
         this.history = history;
         this.listeners = listeners;
         this.time = deps.time();
-        this.pulse = new Pulse(time::nanos);
+        this.pulse = new Heartbeat(time::nanos);
         this.crashRecovery = new CrashRecovery(deps, procedures, pulse);
         this.knowsItsMember = time.after(KNOWS_ITS_MEMBER_WITHIN);
         this.news = time.signal();
@@ -248,7 +248,7 @@ public final class Operations implements AutoCloseable {
     private void awaitReady() {
         Time.Signal pause = time.signal();
         try {
-            while (!isReady() && !knowsItsMember.passed()) {
+            while (!isReady() && !knowsItsMember.isExpired()) {
                 pause.await(ASK_AGAIN);
             }
         } catch (InterruptedException e) {
@@ -356,7 +356,7 @@ public final class Operations implements AutoCloseable {
 
     /** How long ago the operations' thread made progress. If that is longer than its longest step, it is stuck. */
     public Duration silence() {
-        return pulse.silence();
+        return pulse.timeSinceProgress();
     }
 
     public OperationEvents events(String id) throws RequestRefused {
@@ -412,7 +412,7 @@ public final class Operations implements AutoCloseable {
     private void work() {
         try {
             while (true) {
-                pulse.beat();
+                pulse.recordProgress();
                 Optional<Accepted> next = takeNext();
                 if (next.isPresent()) {
                     perform(next.get());
@@ -493,7 +493,7 @@ public final class Operations implements AutoCloseable {
         try {
             Optional<JournalEntry> replacement = unfinishedReplacement();
             if (replacement.isPresent()) {
-                if (replaceAgain.filter(moment -> !moment.passed()).isEmpty()) {
+                if (replaceAgain.filter(moment -> !moment.isExpired()).isEmpty()) {
                     resumeRecovery(replacement.get());
                 }
                 return;
@@ -584,7 +584,7 @@ public final class Operations implements AutoCloseable {
         } else if (!looked() && !(left instanceof PendingWork.StoppedOnPurpose)) {
             // This agent has just started and its member has not answered yet; the next look is soon.
             return;
-        } else if (tellAgain.filter(moment -> !moment.passed()).isEmpty()) {
+        } else if (tellAgain.filter(moment -> !moment.isExpired()).isEmpty()) {
             tellAgain = Optional.of(time.after(TELL_AGAIN));
             log.warn("{}", left.words());
         }

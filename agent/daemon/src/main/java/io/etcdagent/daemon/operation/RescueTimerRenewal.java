@@ -50,7 +50,7 @@ public final class RescueTimerRenewal {
 
     /** Arms the timer again if a minute has passed. Does nothing before the renewal has begun. */
     public void renew() {
-        if (next.filter(Deadline::passed).isPresent()) {
+        if (next.filter(Deadline::isExpired).isPresent()) {
             arm();
         }
     }

@@ -108,7 +108,7 @@ final class RestartOperation extends Operation {
             if (ended.isPresent()) {
                 return ended.get();
             }
-            if (deadline.passed()) {
+            if (deadline.isExpired()) {
                 return new Hooks.HookResult(
                         false,
                         (OperationRequest.isRebootHook(step.name())

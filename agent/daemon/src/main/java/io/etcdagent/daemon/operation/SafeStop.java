@@ -90,15 +90,15 @@ public final class SafeStop {
         RestartLock.Claim joined = deps.lock().join(run.disruption());
         lock = Optional.of(joined);
         run.whenCancelled(joined::wake);
-        boolean held = joined.await(new RestartLock.Waiting() {
+        boolean held = joined.await(new RestartLock.WaitHandler() {
             @Override
-            public void waitingFor(KeyValue predecessor, int ahead) {
+            public void onWaitingFor(KeyValue predecessor, int ahead) {
                 run.say("waiting for the restart lock, " + ahead + " ahead in the queue: "
                         + deps.lock().describe(predecessor));
             }
 
             @Override
-            public boolean givenUp() {
+            public boolean isCanceled() {
                 // Called at every look at the queue. Waiting counts as progress, however long it takes.
                 run.events().stillRunning();
                 return run.isCancelled();
@@ -132,7 +132,7 @@ public final class SafeStop {
             if (run.isCancelled()) {
                 throw OperationAbortedException.canceled();
             }
-            if (patience.passed()) {
+            if (patience.isExpired()) {
                 throw refusedBy(closed);
             }
             run.events().waitingFor(closed);
@@ -192,10 +192,10 @@ public final class SafeStop {
         EtcdConnection witness = deps.connections().to(next.endpoint().orElseThrow());
         Deadline deadline = deps.time().after(TRANSFER_TIMEOUT);
         String last = "it did not answer";
-        while (!deadline.passed()) {
+        while (!deadline.isExpired()) {
             try {
                 MemberId leader =
-                        witness.status(deadline.atMost(STATUS_TIMEOUT)).leader();
+                        witness.status(deadline.remainingAtMost(STATUS_TIMEOUT)).leader();
                 if (!leader.isNone() && !leader.equals(run.node().member())) {
                     return;
                 }
@@ -217,7 +217,7 @@ public final class SafeStop {
     public void writeRecord() throws OperationAbortedException {
         run.begin(Phase.RECORD, "writing the disruption record");
         try {
-            run.writeRecord(lock.orElseThrow().place());
+            run.writeRecord(lock.orElseThrow().createKey());
         } catch (CoordinationException e) {
             throw OperationAbortedException.failed(e.getMessage());
         }
@@ -230,7 +230,7 @@ public final class SafeStop {
     public void writeRecordAnew() throws OperationAbortedException, CoordinationException, InterruptedException {
         try {
             takeLock();
-            run.writeRecord(lock.orElseThrow().place());
+            run.writeRecord(lock.orElseThrow().createKey());
         } finally {
             leaveQueue();
         }
@@ -281,10 +281,10 @@ public final class SafeStop {
         if (stopBy.isPresent()) {
             requireRescueTimer();
         }
-        if (lock.orElseThrow().lost()) {
+        if (lock.orElseThrow().isLost()) {
             throw OperationAbortedException.failed("the restart lock may have expired; " + run.nothingDone());
         }
-        if (Stream.of(evidenceUntil, stopBy).flatMap(Optional::stream).anyMatch(Deadline::passed)) {
+        if (Stream.of(evidenceUntil, stopBy).flatMap(Optional::stream).anyMatch(Deadline::isExpired)) {
             throw OperationAbortedException.failed(
                     "this host was paused, so the last checks are out of date; " + run.nothingDone() + "; try again");
         }
@@ -328,7 +328,7 @@ public final class SafeStop {
             }
             problem = "etcd did not stop properly: " + e.getMessage();
         }
-        if (stopBy.filter(Deadline::passed).isPresent()) {
+        if (stopBy.filter(Deadline::isExpired).isPresent()) {
             run.timerRenewal().arm();
         }
         return problem;

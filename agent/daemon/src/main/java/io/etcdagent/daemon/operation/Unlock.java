@@ -34,7 +34,7 @@ public record Unlock(Dependencies deps, Operations operations) {
      */
     public void unlock(String operation, String reason, String requestedBy, boolean force)
             throws RequestRefused, CoordinationException {
-        DisruptionRecord.Standing standing = deps.record()
+        DisruptionRecord.StoredDisruption standing = deps.record()
                 .read()
                 .orElseThrow(() -> refused("there is no disruption record, so there is nothing to unlock"));
         Disruption disruption = standing.disruption();
@@ -94,7 +94,7 @@ public record Unlock(Dependencies deps, Operations operations) {
                 && operations.pendingWork() instanceof PendingWork.StoppedOnPurpose held) {
             throw refused(held.words());
         }
-        if (!disruption.neverStops()) {
+        if (!disruption.leavesEtcdRunning()) {
             if (operations.pendingWork() instanceof PendingWork.Unfinished unfinished) {
                 // An operator's step may be working on etcd, and the start below would disturb it.
                 throw refused("the disruption record cannot be removed yet: " + unfinished.words());
@@ -114,7 +114,7 @@ public record Unlock(Dependencies deps, Operations operations) {
                 : cluster.unhealthyReason(member.get());
         if (unhealthy.isPresent()) {
             throw refused(unhealthy.get() + "; no other member may be stopped until it is healthy; "
-                    + (disruption.neverStops()
+                    + (disruption.leavesEtcdRunning()
                             ? "wait until it answers again; if its etcd is down, this agent did not stop it and does"
                                     + " not start it; "
                                     + deps.unit().manualCommands().start()

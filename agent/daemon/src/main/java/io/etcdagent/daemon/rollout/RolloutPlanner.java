@@ -359,7 +359,7 @@ public final class RolloutPlanner {
                     .filter(member -> !present.contains(member.id()))
                     .map(Rollout::label)
                     .toList();
-            if (missing.isEmpty() || deadline.passed()) {
+            if (missing.isEmpty() || deadline.isExpired()) {
                 return missing;
             }
             try {

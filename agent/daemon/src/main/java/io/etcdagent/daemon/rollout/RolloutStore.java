@@ -53,7 +53,7 @@ public final class RolloutStore {
 
     /** @param news called whenever a rollout has changed, or may have; from any thread */
     void listen(Runnable news) {
-        shared.listen(keys.rollouts(), news);
+        shared.addListener(keys.rollouts(), news);
     }
 
     /** The newest rollout; empty if there never was one. */
@@ -67,7 +67,7 @@ public final class RolloutStore {
     }
 
     private Optional<Rollout> current(EtcdFailover asked) throws CoordinationException {
-        return CoordinationException.ask("the rollout cannot be read", () -> {
+        return CoordinationException.call("the rollout cannot be read", () -> {
             Optional<KeyValue> newest = asked.get(keys.currentRollout(), callTime);
             if (newest.isEmpty()) {
                 return Optional.empty();
@@ -83,8 +83,8 @@ public final class RolloutStore {
             return Optional.empty();
         }
         KeyValue key = found.get();
-        return Optional.of(VersionedJson.readStrictly(key.value(), Rollout.class, key.key())
-                .at(key.modRevision()));
+        return Optional.of(
+                VersionedJson.readStrict(key.value(), Rollout.class, key.key()).at(key.modRevision()));
     }
 
     /** The last rollouts, newest first, without those that cannot be understood. */
@@ -101,7 +101,7 @@ public final class RolloutStore {
     }
 
     private List<KeyValue> oldestFirst() throws CoordinationException {
-        return CoordinationException.ask(
+        return CoordinationException.call(
                 "the rollouts cannot be read",
                 () -> etcd.list(keys.rollouts(), callTime).stream()
                         .filter(key -> !key.key().equals(keys.currentRollout()))
@@ -110,7 +110,7 @@ public final class RolloutStore {
 
     /** A number that changes whenever a rollout is started: the mod revision of the key that names the newest, or 0. */
     long declarations() throws CoordinationException {
-        return CoordinationException.ask(
+        return CoordinationException.call(
                 "the rollout cannot be read",
                 () -> etcd.get(keys.currentRollout(), callTime)
                         .map(KeyValue::modRevision)
@@ -127,7 +127,7 @@ public final class RolloutStore {
     Optional<Rollout> declare(Rollout next, long declarations) throws CoordinationException {
         List<KeyValue> old = oldestFirst();
         String unknown = "it is not known whether rollout " + next.id() + " was started; see etcd-agentctl rollout";
-        return CoordinationException.ask(unknown, () -> {
+        return CoordinationException.call(unknown, () -> {
             Transaction declaration = Transaction.begin().ifModifiedAt(keys.currentRollout(), declarations);
             for (KeyValue forgotten : old.subList(0, Math.max(0, old.size() - REMEMBERED + 1))) {
                 declaration = declaration.delete(forgotten.key());
@@ -150,7 +150,7 @@ public final class RolloutStore {
     Optional<Rollout> write(Rollout next) throws CoordinationException {
         String key = keys.rollout(next.id());
         String value = VersionedJson.write(next);
-        return CoordinationException.ask("the rollout cannot be written", () -> {
+        return CoordinationException.call("the rollout cannot be written", () -> {
             Transaction.Outcome outcome = etcd.commit(
                     Transaction.begin()
                             .ifModifiedAt(key, next.view().revision())
@@ -178,7 +178,7 @@ public final class RolloutStore {
      * that makes sure that the list is not older than anything that was read here before.
      */
     MemberList members() throws CoordinationException {
-        return CoordinationException.ask(
+        return CoordinationException.call(
                 "the cluster's members cannot be compared with those of the rollout",
                 () -> etcd.ask(callTime, (member, deadline) -> {
                     member.linearizableRead(deadline);

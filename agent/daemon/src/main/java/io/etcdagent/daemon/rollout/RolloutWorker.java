@@ -140,7 +140,7 @@ final class RolloutWorker {
 
     private Rollout maintain(Rollout seen, Optional<RolloutMemberView> turn) throws CoordinationException {
         // Also while the rollout is paused, because the member that caused the pause may be replaced.
-        if (seen.active() && compareMembers.passed()) {
+        if (seen.active() && compareMembers.isExpired()) {
             compareMembers = time.after(COMPARE_MEMBERS_EVERY);
             Rollout followed = seen.following(store.members(), time.timestamp());
             if (!followed.equals(seen)) {
@@ -196,7 +196,7 @@ final class RolloutWorker {
                 waitedFor = now;
                 pause = time.after(reboots ? rebootTime : PAUSE_AFTER);
             }
-            if (!pause.passed()) {
+            if (!pause.isExpired()) {
                 return seen;
             }
             String why = agent.map(there -> "on " + there.host() + " (version " + there.agentVersion()
@@ -359,7 +359,7 @@ final class RolloutWorker {
         Deadline deadline = finishBy.orElseGet(() -> time.after(allowed));
         finishBy = Optional.of(deadline);
         String words = "its agent was restarted meanwhile, and has something to finish first: " + obstacle;
-        if (!deadline.passed()) {
+        if (!deadline.isExpired()) {
             report(seen, own, RolloutMemberState.RUNNING, words);
             return;
         }

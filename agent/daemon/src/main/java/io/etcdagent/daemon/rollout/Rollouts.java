@@ -220,7 +220,7 @@ public final class Rollouts implements AutoCloseable {
      * stuck.
      */
     public Duration silence() {
-        return loop.silence();
+        return loop.timeSinceProgress();
     }
 
     /**
@@ -279,7 +279,9 @@ public final class Rollouts implements AutoCloseable {
                 log.info("{}", e.getMessage());
             }
             trouble = e.getMessage();
-            notUnderstood = e instanceof CoordinationException.NotUnderstood ? Optional.of(trouble) : Optional.empty();
+            notUnderstood = e instanceof CoordinationException.UnsupportedFormatException
+                    ? Optional.of(trouble)
+                    : Optional.empty();
         } catch (RuntimeException e) {
             trouble = "the rollout cannot be continued because of an internal error: " + e;
             throw e;

@@ -42,10 +42,10 @@ public final class AtomicFile {
      * survives, too (rename(2), fsync(2)).
      */
     public void write(String content) throws IOException {
-        Path next = path.resolveSibling(path.getFileName() + ".new");
-        put(next, content, StandardOpenOption.CREATE, StandardOpenOption.WRITE);
-        Files.move(next, path, StandardCopyOption.ATOMIC_MOVE);
-        syncDirectoryOf(path);
+        Path temporary = path.resolveSibling(path.getFileName() + ".new");
+        writeAndSync(temporary, content, StandardOpenOption.CREATE, StandardOpenOption.WRITE);
+        Files.move(temporary, path, StandardCopyOption.ATOMIC_MOVE);
+        syncParent(path);
     }
 
     /**
@@ -54,11 +54,11 @@ public final class AtomicFile {
      * always intact.
      */
     public void overwrite(String content) throws IOException {
-        put(path, content, StandardOpenOption.WRITE, LinkOption.NOFOLLOW_LINKS);
+        writeAndSync(path, content, StandardOpenOption.WRITE, LinkOption.NOFOLLOW_LINKS);
     }
 
-    private static void put(Path file, String content, OpenOption... how) throws IOException {
-        try (FileChannel channel = FileChannel.open(file, how)) {
+    private static void writeAndSync(Path file, String content, OpenOption... options) throws IOException {
+        try (FileChannel channel = FileChannel.open(file, options)) {
             ByteBuffer bytes = ByteBuffer.wrap(content.getBytes(StandardCharsets.UTF_8));
             while (bytes.hasRemaining()) {
                 channel.write(bytes);
@@ -71,7 +71,7 @@ public final class AtomicFile {
     /** Removes the file durably; no effect if it does not exist. */
     public void remove() throws IOException {
         if (Files.deleteIfExists(path)) {
-            syncDirectoryOf(path);
+            syncParent(path);
         }
     }
 
@@ -82,27 +82,27 @@ public final class AtomicFile {
      * @return the new path
      */
     public Path moveAside(String suffix) throws IOException {
-        Path aside;
+        Path target;
         int number = 0;
         do {
             number++;
-            aside = path.resolveSibling(path.getFileName() + "." + suffix + "-" + number);
-        } while (Files.exists(aside, LinkOption.NOFOLLOW_LINKS));
-        Files.move(path, aside);
-        syncDirectoryOf(path);
-        return aside;
+            target = path.resolveSibling(path.getFileName() + "." + suffix + "-" + number);
+        } while (Files.exists(target, LinkOption.NOFOLLOW_LINKS));
+        Files.move(path, target);
+        syncParent(path);
+        return target;
     }
 
     /**
      * Syncs the directory of this entry, so that files created, renamed or removed there survive a crash (fsync(2)).
      */
-    public static void syncDirectoryOf(Path entry) throws IOException {
-        try (FileChannel directory = FileChannel.open(directoryOf(entry), StandardOpenOption.READ)) {
+    public static void syncParent(Path entry) throws IOException {
+        try (FileChannel directory = FileChannel.open(requireParent(entry), StandardOpenOption.READ)) {
             directory.force(true);
         }
     }
 
-    static Path directoryOf(Path entry) {
+    static Path requireParent(Path entry) {
         Path parent = entry.getParent();
         if (parent == null) {
             throw new IllegalArgumentException(entry + " has no directory");

@@ -26,13 +26,13 @@ import org.slf4j.LoggerFactory;
 public final class DataDirectory {
 
     private static final Logger log = LoggerFactory.getLogger(DataDirectory.class);
-    private static final DateTimeFormatter TIME =
+    private static final DateTimeFormatter TIMESTAMP_FORMAT =
             DateTimeFormatter.ofPattern("uuuuMMdd'T'HHmmss'Z'").withZone(ZoneOffset.UTC);
 
     /** The mounts that this process sees (proc(5)). */
     static final Path MOUNTS = Path.of("/proc/self/mountinfo");
 
-    private static final Pattern OCTAL = Pattern.compile("\\\\([0-7]{3})");
+    private static final Pattern OCTAL_ESCAPE = Pattern.compile("\\\\([0-7]{3})");
 
     private final Path directory;
     private final Optional<Path> wal;
@@ -68,15 +68,15 @@ public final class DataDirectory {
                     + ": move both aside by hand");
         }
         List<Rename> renames = new ArrayList<>();
-        for (Path place : dataPaths()) {
-            Path aside =
-                    place.resolveSibling(place.getFileName() + ".removed-" + memberIdHex + "-" + TIME.format(time));
-            boolean moved = exists(aside);
-            if (!moved && exists(place)) {
-                refuseIfNotRenamable(place);
+        for (Path path : dataPaths()) {
+            Path target = path.resolveSibling(
+                    path.getFileName() + ".removed-" + memberIdHex + "-" + TIMESTAMP_FORMAT.format(time));
+            boolean moved = exists(target);
+            if (!moved && exists(path)) {
+                checkRenamable(path);
             }
-            if (moved || exists(place)) {
-                renames.add(new Rename(place, aside));
+            if (moved || exists(path)) {
+                renames.add(new Rename(path, target));
             }
         }
         return renames;
@@ -85,23 +85,23 @@ public final class DataDirectory {
     /** The directory of the database, and that of the WAL if it is elsewhere. */
     private List<Path> dataPaths() {
         Path member = directory.resolve("member");
-        return Stream.concat(Stream.of(member), wal.filter(own -> !own.startsWith(member)).stream())
+        return Stream.concat(Stream.of(member), wal.filter(walDirectory -> !walDirectory.startsWith(member)).stream())
                 .toList();
     }
 
-    private void refuseIfNotRenamable(Path path) throws IOException {
-        Path parent = AtomicFile.directoryOf(path);
-        String why;
+    private void checkRenamable(Path path) throws IOException {
+        Path parent = AtomicFile.requireParent(path);
+        String reason;
         if (Files.isSymbolicLink(path)) {
-            why = path + " is a symbolic link";
+            reason = path + " is a symbolic link";
         } else if (isMountPoint(path.toRealPath(), mounts)) {
-            why = path + " is a mount point, at least for the agent";
+            reason = path + " is a mount point, at least for the agent";
         } else if (!Files.isWritable(parent)) {
-            why = "the agent's user " + System.getProperty("user.name", "?") + " may not write to " + parent;
+            reason = "the agent's user " + System.getProperty("user.name", "?") + " may not write to " + parent;
         } else {
             return;
         }
-        throw new IOException(why
+        throw new IOException(reason
                 + ". Run as root: /usr/lib/etcd-agent/etcd-agent-adapt && systemctl restart etcd-agent (also if the"
                 + " directory was replaced after the agent started); if that does not help, let the agent write there,"
                 + " with 'systemctl edit etcd-agent' ([Service], ReadWritePaths=" + parent
@@ -119,10 +119,11 @@ public final class DataDirectory {
         return Files.readAllLines(mounts).stream()
                 .map(line -> line.split(" ", 6))
                 .filter(fields -> fields.length > 5)
-                .map(fields -> OCTAL.matcher(fields[4])
+                .map(fields -> OCTAL_ESCAPE
+                        .matcher(fields[4])
                         .replaceAll(octal ->
                                 Matcher.quoteReplacement(String.valueOf((char) Integer.parseInt(octal.group(1), 8)))))
-                .anyMatch(mounted -> Path.of(mounted).equals(directory));
+                .anyMatch(mountPoint -> Path.of(mountPoint).equals(directory));
     }
 
     /**
@@ -140,7 +141,7 @@ public final class DataDirectory {
                 throw new IOException("there is new data in " + rename.from() + ", although the old data was moved to "
                         + rename.to() + ": somebody has started etcd since then. Check it, and move it away by hand");
             }
-            AtomicFile.syncDirectoryOf(rename.from());
+            AtomicFile.syncParent(rename.from());
         }
     }
 
@@ -157,23 +158,23 @@ public final class DataDirectory {
      *
      * @param etcdUser the user that etcd and the agent run as
      */
-    public List<Path> pathsToWrite(String etcdUser) throws IOException {
+    public List<Path> writablePaths(String etcdUser) throws IOException {
         List<Path> paths = new ArrayList<>();
-        if (!Files.isSymbolicLink(directory) && belongsTo(etcdUser, AtomicFile.directoryOf(directory))) {
-            paths.add(AtomicFile.directoryOf(directory));
+        if (!Files.isSymbolicLink(directory) && isOwnedBy(etcdUser, AtomicFile.requireParent(directory))) {
+            paths.add(AtomicFile.requireParent(directory));
         } else if (Files.exists(directory)) {
             paths.add(directory.toRealPath());
         }
         if (wal.isPresent()) {
-            Path ofWal = AtomicFile.directoryOf(wal.get());
-            if (paths.stream().noneMatch(ofWal::startsWith) && belongsTo(etcdUser, ofWal)) {
-                paths.add(ofWal);
+            Path walParent = AtomicFile.requireParent(wal.get());
+            if (paths.stream().noneMatch(walParent::startsWith) && isOwnedBy(etcdUser, walParent)) {
+                paths.add(walParent);
             }
         }
         return paths;
     }
 
-    private static boolean belongsTo(String etcdUser, Path path) throws IOException {
+    private static boolean isOwnedBy(String etcdUser, Path path) throws IOException {
         return !etcdUser.equals("root")
                 && Files.exists(path)
                 && Files.getOwner(path).getName().equals(etcdUser);
@@ -185,36 +186,36 @@ public final class DataDirectory {
     }
 
     /** Whether another directory is on the same device, so that files written there take up space here. */
-    public boolean sharesSpaceWith(Path other) throws IOException {
+    public boolean isOnSameDevice(Path otherDirectory) throws IOException {
         // The device number from stat(2) is the same wherever a file system is mounted, for instance in a unit's
         // sandbox.
-        return Files.getAttribute(nearestExisting(), "unix:dev").equals(Files.getAttribute(other, "unix:dev"));
+        return Files.getAttribute(nearestExisting(), "unix:dev").equals(Files.getAttribute(otherDirectory, "unix:dev"));
     }
 
     /** The data directory or, if it does not exist, the nearest parent that does. */
     private Path nearestExisting() {
-        Path there = directory;
-        while (!Files.exists(there)) {
-            there = AtomicFile.directoryOf(there);
+        Path candidate = directory;
+        while (!Files.exists(candidate)) {
+            candidate = AtomicFile.requireParent(candidate);
         }
-        return there;
+        return candidate;
     }
 
     /** The size of the member's data in bytes, without what was moved aside earlier. */
-    public long bytes() throws IOException {
-        long all = 0;
-        for (Path place : dataPaths()) {
-            all += bytes(place);
+    public long sizeInBytes() throws IOException {
+        long total = 0;
+        for (Path path : dataPaths()) {
+            total += sizeInBytes(path);
         }
-        return all;
+        return total;
     }
 
-    private static long bytes(Path root) throws IOException {
+    private static long sizeInBytes(Path root) throws IOException {
         if (!Files.exists(root)) {
             return 0;
         }
-        try (Stream<Path> all = Files.walk(root.toRealPath())) {
-            return all.map(Path::toFile)
+        try (Stream<Path> total = Files.walk(root.toRealPath())) {
+            return total.map(Path::toFile)
                     .filter(File::isFile)
                     .mapToLong(File::length)
                     .sum();

@@ -19,27 +19,28 @@ public final class ReadAccess {
      *
      * @param file a file that could not be opened for lack of permission
      */
-    public static String refused(Path file) {
-        return refused(file, System.getProperty("user.name", "?"));
+    public static String describeDenial(Path file) {
+        return describeDenial(file, System.getProperty("user.name", "?"));
     }
 
-    static String refused(Path file, String user) {
+    static String describeDenial(Path file, String user) {
         Path absolute = file.toAbsolutePath();
         Path directory = Path.of("/");
         for (Path name : absolute) {
             if (Files.isDirectory(directory) && !Files.isExecutable(directory)) {
-                return "the agent's user " + user + " may not enter " + directory + " (" + owned(directory)
+                return "the agent's user " + user + " may not enter " + directory + " (" + describeOwnership(directory)
                         + "); grant it with: setfacl -m u:" + user + ":x " + directory + " (and -m u:" + user + ":r "
                         + absolute + " if that is closed too)";
             }
             directory = directory.resolve(name);
         }
-        return "the agent's user " + user + " may not read it (" + owned(absolute) + "); grant it with: chgrp " + user
-                + " " + absolute + " && chmod g+r " + absolute + ", or: setfacl -m u:" + user + ":r " + absolute;
+        return "the agent's user " + user + " may not read it (" + describeOwnership(absolute)
+                + "); grant it with: chgrp " + user + " " + absolute + " && chmod g+r " + absolute
+                + ", or: setfacl -m u:" + user + ":r " + absolute;
     }
 
     /** Whether the file's mode lets everybody read it. False if the mode is not known. */
-    public static boolean ofEverybody(Path file) {
+    public static boolean isWorldReadable(Path file) {
         try {
             return Files.getPosixFilePermissions(file).contains(PosixFilePermission.OTHERS_READ);
         } catch (IOException e) {
@@ -51,7 +52,7 @@ public final class ReadAccess {
      * The effective user id of this process, from proc_pid_status(5). The owner of {@code /proc/self} would not do: it
      * is root for a process that may not be dumped.
      */
-    public static int ownUid() throws IOException {
+    public static int effectiveUid() throws IOException {
         return Files.readAllLines(Path.of("/proc/self/status"), StandardCharsets.ISO_8859_1).stream()
                 .filter(line -> line.startsWith("Uid:"))
                 .findFirst()
@@ -59,7 +60,7 @@ public final class ReadAccess {
                 .orElseThrow(() -> new IOException("/proc/self/status names no user"));
     }
 
-    private static String owned(Path path) {
+    private static String describeOwnership(Path path) {
         try {
             PosixFileAttributes attributes = Files.readAttributes(path, PosixFileAttributes.class);
             return "it belongs to " + attributes.owner().getName() + ":"

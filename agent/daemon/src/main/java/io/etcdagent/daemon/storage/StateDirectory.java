@@ -26,7 +26,7 @@ public final class StateDirectory implements AutoCloseable {
      *
      * @throws IOException with a message for operators, also if another agent uses the directory
      */
-    public static StateDirectory take(Path path) throws IOException {
+    public static StateDirectory lock(Path path) throws IOException {
         Path directory = path.toAbsolutePath().normalize();
         try {
             Files.createDirectories(directory);

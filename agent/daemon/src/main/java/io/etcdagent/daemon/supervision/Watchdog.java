@@ -1,8 +1,8 @@
 package io.etcdagent.daemon.supervision;
 
 import io.etcdagent.daemon.time.Deadline;
+import io.etcdagent.daemon.time.Heartbeat;
 import io.etcdagent.daemon.time.Loop;
-import io.etcdagent.daemon.time.Pulse;
 import io.etcdagent.daemon.time.Time;
 import java.time.Duration;
 import java.util.Map;
@@ -85,8 +85,8 @@ public final class Watchdog implements AutoCloseable {
         this.workers = workers;
         this.stallLimit = stallLimit;
         this.silences = new TreeMap<>(others);
-        silences.put("io-", this.eventLoop.done::silence);
-        silences.put("worker-", worker.done::silence);
+        silences.put("io-", this.eventLoop.done::timeSinceProgress);
+        silences.put("worker-", worker.done::timeSinceProgress);
         this.status = status;
         this.time = time;
         this.nextSign = time.after(Duration.ZERO);
@@ -111,13 +111,13 @@ public final class Watchdog implements AutoCloseable {
         // well.
         if (workers.getCompletedTaskCount() != requestsDone) {
             requestsDone = workers.getCompletedTaskCount();
-            worker.done.beat();
+            worker.done.recordProgress();
         }
         if (!ready && eventLoop.answered && worker.answered) {
             systemd.accept("READY=1");
             ready = true;
         }
-        if (timeout.isPresent() && nextSign.passed()) {
+        if (timeout.isPresent() && nextSign.isExpired()) {
             sendSignOfLife(timeout.get());
         }
         // Comes last, because an error in it ends this round.
@@ -188,13 +188,13 @@ public final class Watchdog implements AutoCloseable {
     private static final class Probe {
 
         private final Executor executor;
-        private final Pulse done;
+        private final Heartbeat done;
         private volatile boolean queued;
         private volatile boolean answered;
 
         Probe(Executor executor, Time time) {
             this.executor = executor;
-            this.done = new Pulse(time::nanos);
+            this.done = new Heartbeat(time::nanos);
         }
 
         void runTask() {
@@ -204,12 +204,12 @@ public final class Watchdog implements AutoCloseable {
             queued = true;
             try {
                 executor.execute(() -> {
-                    done.beat();
+                    done.recordProgress();
                     answered = true;
                     queued = false;
                 });
                 // Count from now on, because the whole machine may have been suspended before.
-                done.beat();
+                done.recordProgress();
             } catch (RejectedExecutionException e) {
                 // As long as the queue is full, finished requests prove progress.
                 queued = false;

@@ -20,16 +20,16 @@ public record Deadline(long atNanos, LongSupplier clock) {
         return Duration.ofNanos(atNanos - clock.getAsLong());
     }
 
-    public boolean passed() {
+    public boolean isExpired() {
         return atNanos - clock.getAsLong() <= 0;
     }
 
     /** The time that is left, but not more than the limit, and never negative. */
-    public Duration atMost(Duration limit) {
-        Duration left = remaining();
-        if (left.isNegative()) {
+    public Duration remainingAtMost(Duration limit) {
+        Duration remaining = remaining();
+        if (remaining.isNegative()) {
             return Duration.ZERO;
         }
-        return left.compareTo(limit) < 0 ? left : limit;
+        return remaining.compareTo(limit) < 0 ? remaining : limit;
     }
 }

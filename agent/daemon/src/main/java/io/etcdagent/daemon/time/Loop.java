@@ -15,20 +15,20 @@ public final class Loop implements AutoCloseable {
 
     /** One round of the work. */
     @FunctionalInterface
-    public interface Round {
+    public interface Task {
         /** Does what is due, and returns the pause until the next round. {@link Loop#wake} ends the pause early. */
         Duration run() throws InterruptedException;
     }
 
     private static final Logger log = LoggerFactory.getLogger(Loop.class);
-    private static final Duration AFTER_DEFECT = Duration.ofSeconds(2);
-    private static final Duration END_WITHIN = Duration.ofSeconds(10);
+    private static final Duration ERROR_BACKOFF = Duration.ofSeconds(2);
+    private static final Duration SHUTDOWN_TIMEOUT = Duration.ofSeconds(10);
 
     private final String name;
-    private final Round round;
+    private final Task task;
     private final Time time;
     private final Time.Signal wakeUp;
-    private final Pulse pulse;
+    private final Heartbeat heartbeat;
     private volatile boolean closed;
     private volatile Optional<Time.Worker> worker = Optional.empty();
 
@@ -36,16 +36,16 @@ public final class Loop implements AutoCloseable {
     private String lastDefect = "";
 
     /** Does nothing before {@link #start}. */
-    public Loop(String name, Round round, Time time) {
+    public Loop(String name, Task task, Time time) {
         this.name = name;
-        this.round = round;
+        this.task = task;
         this.time = time;
         this.wakeUp = time.signal();
-        this.pulse = new Pulse(time::nanos);
+        this.heartbeat = new Heartbeat(time::nanos);
     }
 
     public void start() {
-        worker = Optional.of(time.start(name, this::work));
+        worker = Optional.of(time.start(name, this::runLoop));
     }
 
     /** Starts the next round now, or right after the one that is running. */
@@ -56,11 +56,11 @@ public final class Loop implements AutoCloseable {
     /**
      * The time since the last round began. If it is longer than a round and the pause after it take, the loop is stuck.
      */
-    public Duration silence() {
-        return pulse.silence();
+    public Duration timeSinceProgress() {
+        return heartbeat.timeSinceProgress();
     }
 
-    private void work() {
+    private void runLoop() {
         try {
             while (true) {
                 // This round serves all calls of wake() so far.
@@ -68,7 +68,7 @@ public final class Loop implements AutoCloseable {
                 if (closed) {
                     return;
                 }
-                pulse.beat();
+                heartbeat.recordProgress();
                 wakeUp.await(runOnce());
             }
         } catch (InterruptedException e) {
@@ -78,15 +78,15 @@ public final class Loop implements AutoCloseable {
 
     private Duration runOnce() throws InterruptedException {
         try {
-            Duration pause = round.run();
+            Duration delay = task.run();
             lastDefect = "";
-            return pause;
+            return delay;
         } catch (RuntimeException e) {
             if (!e.toString().equals(lastDefect)) {
                 lastDefect = e.toString();
                 log.error("the loop {} continues after an internal error", name, e);
             }
-            return AFTER_DEFECT;
+            return ERROR_BACKOFF;
         }
     }
 
@@ -99,7 +99,7 @@ public final class Loop implements AutoCloseable {
             wakeUp.raise();
             thread.interrupt();
             try {
-                if (!thread.join(END_WITHIN)) {
+                if (!thread.join(SHUTDOWN_TIMEOUT)) {
                     log.warn("the loop {} does not end, and is left behind", name);
                 }
             } catch (InterruptedException e) {

@@ -56,7 +56,7 @@ public final class Poller {
         Duration interval = initialInterval;
         while (true) {
             T value = probe.get();
-            if (condition.test(value) || deadline.passed()) {
+            if (condition.test(value) || deadline.isExpired()) {
                 return value;
             }
             sleeper.sleep(interval);

@@ -22,8 +22,8 @@ public class SystemTime implements Time {
     }
 
     @Override
-    public Worker start(String name, Runnable work) {
-        Thread thread = new Thread(work, name);
+    public Worker start(String name, Runnable task) {
+        Thread thread = new Thread(task, name);
         thread.setDaemon(true);
         thread.start();
         return new Worker() {
@@ -33,9 +33,9 @@ public class SystemTime implements Time {
             }
 
             @Override
-            public boolean join(Duration atMost) throws InterruptedException {
+            public boolean join(Duration timeout) throws InterruptedException {
                 // Zero would mean forever.
-                thread.join(Math.max(1, atMost.toMillis()));
+                thread.join(Math.max(1, timeout.toMillis()));
                 return !thread.isAlive();
             }
         };
@@ -51,8 +51,8 @@ public class SystemTime implements Time {
             }
 
             @Override
-            public boolean await(Duration atMost) throws InterruptedException {
-                if (!raised.tryAcquire(Math.max(0, atMost.toNanos()), TimeUnit.NANOSECONDS)) {
+            public boolean await(Duration timeout) throws InterruptedException {
+                if (!raised.tryAcquire(Math.max(0, timeout.toNanos()), TimeUnit.NANOSECONDS)) {
                     return false;
                 }
                 raised.drainPermits();

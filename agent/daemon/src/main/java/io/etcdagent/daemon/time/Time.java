@@ -29,7 +29,7 @@ public interface Time {
     }
 
     /** Starts a thread that does not keep the process alive. */
-    Worker start(String name, Runnable work);
+    Worker start(String name, Runnable task);
 
     /** Creates a signal to wait for. */
     Signal signal();
@@ -45,7 +45,7 @@ public interface Time {
          *
          * @return whether it has ended in time
          */
-        boolean join(Duration atMost) throws InterruptedException;
+        boolean join(Duration timeout) throws InterruptedException;
     }
 
     /** One thread waits for it, and any thread may raise it. */
@@ -63,6 +63,6 @@ public interface Time {
          * @return whether it was raised; false if the time is up. With a duration of zero this only checks, without
          *     waiting
          */
-        boolean await(Duration atMost) throws InterruptedException;
+        boolean await(Duration timeout) throws InterruptedException;
     }
 }

@@ -13,6 +13,6 @@ public final class AgentPem {
      * A PEM file. If it cannot be read for lack of permission, the error says how to grant that to the agent's user.
      */
     public static PemFile of(Path path) {
-        return new PemFile(path, file -> ReadAccess.refused(Path.of(file)));
+        return new PemFile(path, file -> ReadAccess.describeDenial(Path.of(file)));
     }
 }

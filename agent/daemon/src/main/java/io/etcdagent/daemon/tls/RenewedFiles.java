@@ -87,7 +87,7 @@ public final class RenewedFiles<T> {
 
     /** Checks the files if a check is due, and reads them if they have changed. */
     public void look() {
-        if (!nextLook.passed() || !checking.tryLock()) {
+        if (!nextLook.isExpired() || !checking.tryLock()) {
             return;
         }
         try {

@@ -4,7 +4,7 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 
 import io.etcdagent.daemon.coordination.DisruptionRecord;
 import io.etcdagent.daemon.coordination.SharedState.CachedDisruption;
-import io.etcdagent.daemon.coordination.SharedState.CachedDisruption.Content;
+import io.etcdagent.daemon.coordination.SharedState.CachedDisruption.State;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.Phase;
 import java.time.Duration;
@@ -19,18 +19,18 @@ class DisruptionInHealthTest {
             " on purpose since 2026-11-23T03:00:00Z, phase stop, requested by uid 0: a new"
                     + " disk (operation op-1); no other member is stopped until it is healthy again; ";
 
-    private static Optional<String> reason(Content content, Duration age, String... failure) {
+    private static Optional<String> reason(State content, Duration age, String... failure) {
         return HealthApi.disruptionReason(
                 new CachedDisruption(content, age, List.of(failure).stream().findFirst()), STALE_AFTER);
     }
 
-    private static void assertReason(String expected, Content content, Duration age, String... failure) {
+    private static void assertReason(String expected, State content, Duration age, String... failure) {
         assertEquals(Optional.of(expected), reason(content, age, failure));
     }
 
-    private static Content present(OperationKind kind) {
-        return new Content.Present(
-                new DisruptionRecord.Standing(Samples.disruption("op-1", kind, Phase.STOP, Samples.TIME), 42, 43));
+    private static State present(OperationKind kind) {
+        return new State.Present(new DisruptionRecord.StoredDisruption(
+                Samples.disruption("op-1", kind, Phase.STOP, Samples.TIME), 42, 43));
     }
 
     @Test
@@ -47,7 +47,7 @@ class DisruptionInHealthTest {
                 Duration.ZERO);
         assertReason(
                 "A member may be down on purpose: it has version 2.",
-                new Content.NotUnderstood("it has version 2"),
+                new State.Unsupported("it has version 2"),
                 Duration.ZERO);
     }
 
@@ -63,16 +63,16 @@ class DisruptionInHealthTest {
 
     @Test
     void disruptionReason_noRecord_reportsOnlyProlongedFailure() {
-        assertEquals(Optional.empty(), reason(new Content.NoRecord(), STALE_AFTER, "it timed out"));
+        assertEquals(Optional.empty(), reason(new State.Absent(), STALE_AFTER, "it timed out"));
         assertReason(
                 "It is not known whether a member is down on purpose: there was no record 21 s ago, and now it timed"
                         + " out.",
-                new Content.NoRecord(),
+                new State.Absent(),
                 STALE_AFTER.plusSeconds(1),
                 "it timed out");
         assertReason(
                 "It is not known whether a member is down on purpose: it timed out.",
-                new Content.NeverRead(),
+                new State.NeverRead(),
                 STALE_AFTER.plusSeconds(1),
                 "it timed out");
     }

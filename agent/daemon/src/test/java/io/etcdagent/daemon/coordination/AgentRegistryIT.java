@@ -31,37 +31,37 @@ import org.junit.jupiter.api.extension.ExtendWith;
 @ExtendWith(SharedClusters.class)
 final class AgentRegistryIT {
 
-    private static final Duration SOON = Duration.ofSeconds(30);
+    private static final Duration TIMEOUT = Duration.ofSeconds(30);
     private static final Duration MINUTE = Duration.ofMinutes(1);
 
-    private final Cluster cluster;
-    private final AtomicLong now = new AtomicLong();
-    private final CountDownLatch asked = new CountDownLatch(1);
+    private final CoordinationFixture fixture;
+    private final AtomicLong clockOffset = new AtomicLong();
+    private final CountDownLatch blocked = new CountDownLatch(1);
     private final CountDownLatch released = new CountDownLatch(1);
-    private volatile String member = "1";
+    private volatile String memberId = "1";
 
     AgentRegistryIT(LocalCluster shared) {
-        cluster = new Cluster(shared, "/agent-registry");
+        fixture = new CoordinationFixture(shared, "/agent-registry");
     }
 
     @AfterEach
     void release() {
         released.countDown();
-        cluster.close();
+        fixture.close();
     }
 
     @Test
-    void anEntryStandsWhileTheAgentLivesFollowsItsMemberAndIsWrittenAgain() throws Exception {
-        AgentRegistry registry = registry(cluster.etcd(), quick(() -> System.nanoTime() + now.get()));
+    void start_registersFollowsMemberChangesAndRestoresDeletedEntry() throws Exception {
+        AgentRegistry registry = registry(fixture.etcd(), quickTime(() -> System.nanoTime() + clockOffset.get()));
         registry.start();
         awaitRegistered(registry, "1");
 
-        member = "2";
+        memberId = "2";
         awaitRegistered(registry, "2");
 
         KeyValue before = entry().orElseThrow();
-        cluster.etcd().commit(Transaction.begin().delete(before.key()), Cluster.CALL);
-        now.addAndGet(MINUTE.toNanos());
+        fixture.etcd().commit(Transaction.begin().delete(before.key()), CoordinationFixture.CALL_TIMEOUT);
+        clockOffset.addAndGet(MINUTE.toNanos());
         awaitRegistered(registry, "2");
         assertNotEquals(before.createRevision(), entry().orElseThrow().createRevision());
 
@@ -69,48 +69,48 @@ final class AgentRegistryIT {
         assertEquals(List.of(), registry.agents());
     }
 
-    private static void awaitRegistered(AgentRegistry registry, String member) {
+    private static void awaitRegistered(AgentRegistry registry, String memberId) {
         Await.until(
-                "member " + member + " alone has an agent",
-                SOON,
+                "member " + memberId + " alone has an agent",
+                TIMEOUT,
                 registry::agents,
-                agents -> agents.stream().map(AgentView::memberId).toList().equals(List.of(member)));
+                agents -> agents.stream().map(AgentView::memberId).toList().equals(List.of(memberId)));
     }
 
     private Optional<KeyValue> entry() throws EtcdException {
-        return cluster.etcd().get(cluster.keys().agent(MemberId.parse(member)), Cluster.CALL);
+        return fixture.etcd().get(fixture.keys().agent(MemberId.parse(memberId)), CoordinationFixture.CALL_TIMEOUT);
     }
 
     /** The defect that ends the first round does not end the thread. */
     @Test
-    void aThreadThatIsStuckIsSilentUntilItGetsOn() throws Exception {
-        EtcdFailover nobody = new EtcdFailover(this::nobody, Duration.ofSeconds(2), now::get);
-        try (AgentRegistry registry = registry(nobody, quick(now::get))) {
+    void timeSinceProgress_stuckThread_growsUntilThreadResumes() throws Exception {
+        EtcdFailover blockingEtcd = new EtcdFailover(this::blockThenFail, Duration.ofSeconds(2), clockOffset::get);
+        try (AgentRegistry registry = registry(blockingEtcd, quickTime(clockOffset::get))) {
             registry.start();
-            assertTrue(asked.await(SOON.toSeconds(), TimeUnit.SECONDS));
-            now.addAndGet(MINUTE.toNanos());
-            assertEquals(MINUTE, registry.silence());
+            assertTrue(blocked.await(TIMEOUT.toSeconds(), TimeUnit.SECONDS));
+            clockOffset.addAndGet(MINUTE.toNanos());
+            assertEquals(MINUTE, registry.timeSinceProgress());
 
             released.countDown();
-            Await.until("the next round begins", SOON, registry::silence, Duration.ZERO::equals);
+            Await.until("the next round begins", TIMEOUT, registry::timeSinceProgress, Duration.ZERO::equals);
         }
     }
 
-    private static Time quick(LongSupplier nanos) {
+    private static Time quickTime(LongSupplier nanos) {
         return new QuickTime(nanos, pause -> {});
     }
 
     private AgentRegistry registry(EtcdFailover etcd, Time time) {
         return new AgentRegistry(
-                new SharedState(etcd, cluster.keys(), Cluster.CALL, MINUTE, time),
-                cluster.keys(),
-                Cluster.CALL,
-                () -> Optional.of(new AgentView(member, "m" + member, "host1", "test", "now")),
+                new SharedState(etcd, fixture.keys(), CoordinationFixture.CALL_TIMEOUT, MINUTE, time),
+                fixture.keys(),
+                CoordinationFixture.CALL_TIMEOUT,
+                () -> Optional.of(new AgentView(memberId, "m" + memberId, "host1", "test", "now")),
                 time);
     }
 
-    private List<EtcdConnection> nobody() {
-        asked.countDown();
+    private List<EtcdConnection> blockThenFail() {
+        blocked.countDown();
         try {
             released.await();
         } catch (InterruptedException e) {

@@ -23,30 +23,31 @@ import org.junit.jupiter.api.extension.ExtendWith;
 @ExtendWith(SharedClusters.class)
 final class DisruptionRecordIT {
 
-    private static final Duration TIME_TO_LIVE = Duration.ofSeconds(60);
+    private static final Duration LEASE_TTL = Duration.ofSeconds(60);
 
-    private final Cluster cluster;
+    private final CoordinationFixture fixture;
     private final DisruptionRecord record;
 
     /** Holds the lock. */
     private RestartLock.Claim claim;
 
     DisruptionRecordIT(LocalCluster shared) throws Exception {
-        cluster = new Cluster(shared, "/disruption-record");
-        record = cluster.record();
-        cluster.etcd().commit(Transaction.begin().delete(cluster.keys().disruption()), Cluster.CALL);
+        fixture = new CoordinationFixture(shared, "/disruption-record");
+        record = fixture.record();
+        fixture.etcd()
+                .commit(Transaction.begin().delete(fixture.keys().disruption()), CoordinationFixture.CALL_TIMEOUT);
         claim = claim();
     }
 
     @AfterEach
     void disconnect() {
         claim.close();
-        cluster.close();
+        fixture.close();
     }
 
     @Test
-    void theHolderOfTheLockWritesItAndItOutlivesTheLock() throws Exception {
-        DisruptionRecord.Standing written = record.mark(claim.place(), disruption("op-1"));
+    void create_lockHeld_writesRecordThatOutlivesLock() throws Exception {
+        DisruptionRecord.StoredDisruption written = record.create(claim.createKey(), disruption("op-1"));
         claim.close();
 
         assertEquals(written, record.read().orElseThrow());
@@ -54,135 +55,139 @@ final class DisruptionRecordIT {
     }
 
     @Test
-    void whoLostTheLockCannotWriteIt() throws Exception {
+    void create_lockLost_throws() throws Exception {
         claim.close();
-        CoordinationException refused =
-                assertThrows(CoordinationException.class, () -> record.mark(claim.place(), disruption("op-1")));
-        assertTrue(refused.getMessage().contains("nothing was stopped"), refused.getMessage());
+        CoordinationException e =
+                assertThrows(CoordinationException.class, () -> record.create(claim.createKey(), disruption("op-1")));
+        assertTrue(e.getMessage().contains("nothing was stopped"), e.getMessage());
         assertEquals(Optional.empty(), record.read());
     }
 
     @Test
-    void aLockKeyThatWasMadeAnewIsNotTheOneThatWasHeld() throws Exception {
-        RestartLock.Place another = new RestartLock.Place(
-                claim.place().key(),
-                claim.place().createRevision() - 1,
-                claim.place().lease());
-        assertThrows(CoordinationException.class, () -> record.mark(another, disruption("op-1")));
+    void create_lockKeyRecreated_throws() throws Exception {
+        RestartLock.LockKey staleKey = new RestartLock.LockKey(
+                claim.createKey().key(),
+                claim.createKey().createRevision() - 1,
+                claim.createKey().lease());
+        assertThrows(CoordinationException.class, () -> record.create(staleKey, disruption("op-1")));
         assertEquals(Optional.empty(), record.read());
     }
 
     @Test
-    void aSecondRecordIsRefusedWhileTheFirstStandsEvenUnderTheLock() throws Exception {
-        record.mark(claim.place(), disruption("op-1"));
+    void create_recordExists_throwsEvenWithLock() throws Exception {
+        record.create(claim.createKey(), disruption("op-1"));
         claim.close();
         claim = claim();
-        CoordinationException refused =
-                assertThrows(CoordinationException.class, () -> record.mark(claim.place(), disruption("op-2")));
-        assertTrue(refused.getMessage().contains("op-1"), refused.getMessage());
+        CoordinationException e =
+                assertThrows(CoordinationException.class, () -> record.create(claim.createKey(), disruption("op-2")));
+        assertTrue(e.getMessage().contains("op-1"), e.getMessage());
         assertEquals("op-1", record.read().orElseThrow().disruption().operation());
     }
 
     /** etcd refuses the second of two attempts because of what the first one wrote. */
     @Test
-    void aRecordThatIsSentTwiceIsWritten() throws Exception {
-        DisruptionRecord.Standing first = record.mark(claim.place(), disruption("op-1"));
-        assertEquals(first, record.mark(claim.place(), disruption("op-1")));
+    void create_retried_isIdempotent() throws Exception {
+        DisruptionRecord.StoredDisruption first = record.create(claim.createKey(), disruption("op-1"));
+        assertEquals(first, record.create(claim.createKey(), disruption("op-1")));
     }
 
     @Test
-    void eachPhaseIsWrittenUnderTheTokenOfTheFirstWrite() throws Exception {
-        DisruptionRecord.Standing marked = record.mark(claim.place(), disruption("op-1"));
-        DisruptionRecord.Standing stopped = record.advance(marked, Phase.STOP);
-        assertEquals(marked.token(), stopped.token());
-        assertNotEquals(marked.modRevision(), stopped.modRevision());
+    void advance_keepsToken() throws Exception {
+        DisruptionRecord.StoredDisruption created = record.create(claim.createKey(), disruption("op-1"));
+        DisruptionRecord.StoredDisruption stopped = record.advance(created, Phase.STOP);
+        assertEquals(created.token(), stopped.token());
+        assertNotEquals(created.modRevision(), stopped.modRevision());
         assertEquals(Phase.STOP, record.read().orElseThrow().disruption().phase());
     }
 
     @Test
-    void aWriterThatGotNoAnswerLooksWhetherItWroteAndGoesOn() throws Exception {
-        DisruptionRecord.Standing marked = record.mark(claim.place(), disruption("op-1"));
-        record.advance(marked, Phase.STOP);
-        assertThrows(CoordinationException.class, () -> record.advance(marked, Phase.START));
-        DisruptionRecord.Standing again = record.reread(marked);
-        assertEquals(Phase.STOP, again.disruption().phase());
+    void reread_afterLostResponse_allowsNextAdvance() throws Exception {
+        DisruptionRecord.StoredDisruption created = record.create(claim.createKey(), disruption("op-1"));
+        record.advance(created, Phase.STOP);
+        assertThrows(CoordinationException.class, () -> record.advance(created, Phase.START));
+        DisruptionRecord.StoredDisruption reread = record.reread(created);
+        assertEquals(Phase.STOP, reread.disruption().phase());
         assertEquals(
-                Phase.START, record.advance(again, Phase.START).disruption().phase());
-        record.clear(marked.token());
-        assertThrows(CoordinationException.class, () -> record.reread(marked));
+                Phase.START, record.advance(reread, Phase.START).disruption().phase());
+        record.clear(created.token());
+        assertThrows(CoordinationException.class, () -> record.reread(created));
     }
 
     @Test
-    void aWriterThatSleptThroughARemovalChangesNothing() throws Exception {
-        DisruptionRecord.Standing old = record.mark(claim.place(), disruption("op-1"));
+    void advanceAndClear_staleToken_changeNothing() throws Exception {
+        DisruptionRecord.StoredDisruption old = record.create(claim.createKey(), disruption("op-1"));
         record.clear(old.token());
-        DisruptionRecord.Standing now = record.mark(claim.place(), disruption("op-2"));
+        DisruptionRecord.StoredDisruption current = record.create(claim.createKey(), disruption("op-2"));
         assertThrows(CoordinationException.class, () -> record.advance(old, Phase.STOP));
         record.clear(old.token());
-        assertEquals(now, record.read().orElseThrow());
+        assertEquals(current, record.read().orElseThrow());
     }
 
     @Test
-    void anotherOperationTakesItOverWithoutAMomentInWhichThereIsNone() throws Exception {
-        DisruptionRecord.Standing restart = record.mark(claim.place(), disruption("op-1"));
+    void takeOver_replacesOwnerAtomically() throws Exception {
+        DisruptionRecord.StoredDisruption restart = record.create(claim.createKey(), disruption("op-1"));
 
-        DisruptionRecord.Standing taken = record.takeOver(restart, disruption("op-2"));
+        DisruptionRecord.StoredDisruption takenOver = record.takeOver(restart, disruption("op-2"));
 
-        assertEquals("op-2", taken.disruption().operation());
-        assertEquals(restart.token(), taken.token(), "it was never gone");
-        assertEquals(taken, record.read().orElseThrow());
+        assertEquals("op-2", takenOver.disruption().operation());
+        assertEquals(restart.token(), takenOver.token(), "it was never gone");
+        assertEquals(takenOver, record.read().orElseThrow());
         assertThrows(CoordinationException.class, () -> record.advance(restart, Phase.STOP));
-        assertEquals(Phase.STOP, record.advance(taken, Phase.STOP).disruption().phase());
+        assertEquals(
+                Phase.STOP, record.advance(takenOver, Phase.STOP).disruption().phase());
     }
 
     @Test
-    void aRecordThatWasChangedMeanwhileIsNotTakenOver() throws Exception {
-        DisruptionRecord.Standing seen = record.mark(claim.place(), disruption("op-1"));
-        DisruptionRecord.Standing now = record.advance(seen, Phase.STOP);
+    void takeOver_concurrentModification_throws() throws Exception {
+        DisruptionRecord.StoredDisruption original = record.create(claim.createKey(), disruption("op-1"));
+        DisruptionRecord.StoredDisruption current = record.advance(original, Phase.STOP);
 
-        CoordinationException refused =
-                assertThrows(CoordinationException.class, () -> record.takeOver(seen, disruption("op-2")));
+        CoordinationException e =
+                assertThrows(CoordinationException.class, () -> record.takeOver(original, disruption("op-2")));
 
-        assertTrue(refused.getMessage().contains("op-1 was changed by somebody else"), refused.getMessage());
-        assertEquals(now, record.read().orElseThrow());
+        assertTrue(e.getMessage().contains("op-1 was changed by somebody else"), e.getMessage());
+        assertEquals(current, record.read().orElseThrow());
     }
 
     @Test
-    void aRecordThatWasTakenAwayOrMadeAnewIsNotTakenOver() throws Exception {
-        DisruptionRecord.Standing old = record.mark(claim.place(), disruption("op-1"));
+    void takeOver_recordRemovedOrRecreated_throws() throws Exception {
+        DisruptionRecord.StoredDisruption old = record.create(claim.createKey(), disruption("op-1"));
         record.clear(old.token());
         assertThrows(CoordinationException.class, () -> record.takeOver(old, disruption("op-2")));
         assertEquals(Optional.empty(), record.read());
 
-        DisruptionRecord.Standing anew = record.mark(claim.place(), disruption("op-3"));
+        DisruptionRecord.StoredDisruption recreated = record.create(claim.createKey(), disruption("op-3"));
         assertThrows(CoordinationException.class, () -> record.takeOver(old, disruption("op-2")));
-        assertEquals(anew, record.read().orElseThrow());
+        assertEquals(recreated, record.read().orElseThrow());
     }
 
     @Test
-    void aRecordOfAnotherVersionIsRefusedAndLeftAlone() throws Exception {
-        String newer = "{\"version\":2,\"operation\":\"op-9\"}";
-        cluster.etcd().commit(Transaction.begin().put(cluster.keys().disruption(), newer), Cluster.CALL);
-        CoordinationException refused = assertThrows(CoordinationException.class, record::read);
-        assertTrue(refused.getMessage().contains("version 2"), refused.getMessage());
-        assertThrows(CoordinationException.class, () -> record.mark(claim.place(), disruption("op-1")));
+    void read_unsupportedVersion_throwsAndKeepsRecord() throws Exception {
+        String newerJson = "{\"version\":2,\"operation\":\"op-9\"}";
+        fixture.etcd()
+                .commit(
+                        Transaction.begin().put(fixture.keys().disruption(), newerJson),
+                        CoordinationFixture.CALL_TIMEOUT);
+        CoordinationException e = assertThrows(CoordinationException.class, record::read);
+        assertTrue(e.getMessage().contains("version 2"), e.getMessage());
+        assertThrows(CoordinationException.class, () -> record.create(claim.createKey(), disruption("op-1")));
         assertEquals(
-                newer,
-                cluster.etcd()
-                        .get(cluster.keys().disruption(), Cluster.CALL)
+                newerJson,
+                fixture.etcd()
+                        .get(fixture.keys().disruption(), CoordinationFixture.CALL_TIMEOUT)
                         .orElseThrow()
                         .value());
     }
 
     private RestartLock.Claim claim() throws CoordinationException {
-        RestartLock lock = cluster.lock(TIME_TO_LIVE);
-        RestartLock.Claim joined = lock.join(Cluster.claimant("test"));
+        RestartLock lock = fixture.lock(LEASE_TTL);
+        RestartLock.Claim newClaim = lock.join(CoordinationFixture.claimant("test"));
         Await.until(
                 "the lock is held",
-                TIME_TO_LIVE,
+                LEASE_TTL,
                 lock::queue,
-                queue -> queue.predecessor(joined.place()).isEmpty());
-        return joined;
+                queue -> queue.predecessor(newClaim.createKey()).isEmpty());
+        return newClaim;
     }
 
     private static Disruption disruption(String operation) {

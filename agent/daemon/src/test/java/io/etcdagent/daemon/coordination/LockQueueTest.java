@@ -17,19 +17,19 @@ class LockQueueTest {
     private static final KeyValue THIRD = key("/lock/c", 30);
 
     @Test
-    void eachWaitsForTheOneJustBeforeItAndAPlaceIsItsKeyAsItWasMade() {
-        RestartLock.Queue queue = new RestartLock.Queue(List.of(FIRST, SECOND, THIRD));
+    void queue_identifiesKeysByNameAndCreateRevision() {
+        RestartLock.LockQueue queue = new RestartLock.LockQueue(List.of(FIRST, SECOND, THIRD));
 
-        assertEquals(Optional.empty(), queue.predecessor(place("/lock/a", 10)));
-        assertEquals(Optional.of(FIRST), queue.predecessor(place("/lock/b", 20)));
-        assertEquals(Optional.of(SECOND), queue.predecessor(place("/lock/c", 30)));
-        assertTrue(queue.contains(place("/lock/b", 20)));
-        assertFalse(queue.contains(place("/lock/b", 21)), "made anew by somebody");
-        assertFalse(queue.contains(place("/lock/d", 20)));
+        assertEquals(Optional.empty(), queue.predecessor(lockKey("/lock/a", 10)));
+        assertEquals(Optional.of(FIRST), queue.predecessor(lockKey("/lock/b", 20)));
+        assertEquals(Optional.of(SECOND), queue.predecessor(lockKey("/lock/c", 30)));
+        assertTrue(queue.contains(lockKey("/lock/b", 20)));
+        assertFalse(queue.contains(lockKey("/lock/b", 21)), "made anew by somebody");
+        assertFalse(queue.contains(lockKey("/lock/d", 20)));
     }
 
-    private static RestartLock.Place place(String key, long createRevision) {
-        return new RestartLock.Place(key, createRevision, new LeaseId(7));
+    private static RestartLock.LockKey lockKey(String key, long createRevision) {
+        return new RestartLock.LockKey(key, createRevision, new LeaseId(7));
     }
 
     private static KeyValue key(String name, long createRevision) {

@@ -34,179 +34,186 @@ import org.junit.jupiter.api.extension.ExtendWith;
 @ExtendWith(SharedClusters.class)
 final class RestartLockIT {
 
-    private static final Duration SOON = Duration.ofSeconds(60);
-    private static final Duration LONG = Duration.ofSeconds(60);
+    private static final Duration TIMEOUT = Duration.ofSeconds(60);
+    private static final Duration LONG_TTL = Duration.ofSeconds(60);
 
     /** Long enough that a thread does not lose the lock while it waits for a processor. */
-    private static final Duration SHORT = Duration.ofSeconds(8);
+    private static final Duration SHORT_TTL = Duration.ofSeconds(8);
 
-    private final ExecutorService threads = Executors.newCachedThreadPool();
-    private final Cluster cluster;
+    private final ExecutorService executor = Executors.newCachedThreadPool();
+    private final CoordinationFixture fixture;
 
     RestartLockIT(LocalCluster shared) {
-        cluster = new Cluster(shared, "/restart-lock");
+        fixture = new CoordinationFixture(shared, "/restart-lock");
     }
 
     @AfterEach
-    void theQueueIsEmptyAgain() {
+    void awaitEmptyQueue() {
         Await.until(
                 "the queue is empty",
-                SOON,
-                () -> cluster.lock(LONG).queue(),
-                queue -> queue.places().isEmpty());
-        threads.shutdownNow();
-        cluster.close();
+                TIMEOUT,
+                () -> fixture.lock(LONG_TTL).queue(),
+                queue -> queue.entries().isEmpty());
+        executor.shutdownNow();
+        fixture.close();
     }
 
     @Test
-    void aWaiterWaitsForItsPredecessorAndThenForTheOneBefore() throws Exception {
-        RestartLock lock = cluster.lock(LONG);
-        RestartLock.Claim first = lock.join(Cluster.claimant("first"));
-        RestartLock.Claim second = lock.join(Cluster.claimant("second"));
-        RestartLock.Claim third = lock.join(Cluster.claimant("third"));
-        NeverGivenUp waiting = new NeverGivenUp();
-        CompletableFuture<Boolean> turn = turnOf(third, waiting);
-        Await.until("it waits", SOON, () -> waiting.waitedFor.size() == 1);
-        assertEquals(List.of(second.place().key()), waiting.waitedFor);
+    void await_predecessorLeaves_waitsForNextPredecessor() throws Exception {
+        RestartLock lock = fixture.lock(LONG_TTL);
+        RestartLock.Claim first = lock.join(CoordinationFixture.claimant("first"));
+        RestartLock.Claim second = lock.join(CoordinationFixture.claimant("second"));
+        RestartLock.Claim third = lock.join(CoordinationFixture.claimant("third"));
+        RecordingWaitHandler handler = new RecordingWaitHandler();
+        CompletableFuture<Boolean> acquired = acquireAsync(third, handler);
+        Await.until("it waits", TIMEOUT, () -> handler.predecessors.size() == 1);
+        assertEquals(List.of(second.createKey().key()), handler.predecessors);
 
         second.close();
-        Await.until("it waits for the next one", SOON, () -> waiting.waitedFor.size() == 2);
-        assertEquals(List.of(second.place().key(), first.place().key()), waiting.waitedFor);
-        assertFalse(turn.isDone());
+        Await.until("it waits for the next one", TIMEOUT, () -> handler.predecessors.size() == 2);
+        assertEquals(List.of(second.createKey().key(), first.createKey().key()), handler.predecessors);
+        assertFalse(acquired.isDone());
 
         first.close();
-        assertTrue(turn.get(SOON.toSeconds(), TimeUnit.SECONDS));
+        assertTrue(acquired.get(TIMEOUT.toSeconds(), TimeUnit.SECONDS));
         third.close();
     }
 
     @Test
-    void aWaiterThatGivesUpLeavesTheQueueAndNeverOwnsTheLock() throws Exception {
-        RestartLock lock = cluster.lock(LONG);
-        RestartLock.Claim holder = lock.join(Cluster.claimant("holder"));
-        RestartLock.Claim waiter = lock.join(Cluster.claimant("waiter"));
-        NeverGivenUp waiting = new NeverGivenUp();
-        CompletableFuture<Boolean> turn = turnOf(waiter, waiting);
-        Await.until("it waits", SOON, () -> !waiting.waitedFor.isEmpty());
+    void await_canceled_leavesQueueWithoutAcquiring() throws Exception {
+        RestartLock lock = fixture.lock(LONG_TTL);
+        RestartLock.Claim holder = lock.join(CoordinationFixture.claimant("holder"));
+        RestartLock.Claim waiter = lock.join(CoordinationFixture.claimant("waiter"));
+        RecordingWaitHandler handler = new RecordingWaitHandler();
+        CompletableFuture<Boolean> acquired = acquireAsync(waiter, handler);
+        Await.until("it waits", TIMEOUT, () -> !handler.predecessors.isEmpty());
 
-        waiting.givenUp = true;
+        handler.canceled = true;
         waiter.wake();
-        assertFalse(turn.get(SOON.toSeconds(), TimeUnit.SECONDS));
+        assertFalse(acquired.get(TIMEOUT.toSeconds(), TimeUnit.SECONDS));
         waiter.close();
-        assertEquals(1, lock.queue().places().size());
+        assertEquals(1, lock.queue().entries().size());
 
         holder.close();
-        assertTrue(lock.queue().places().isEmpty());
+        assertTrue(lock.queue().entries().isEmpty());
     }
 
     /** The test controls the clock, and keep-alives are sent all the time. */
     @Test
-    void aLockIsTrustedForItsTimeToLiveLessAMarginSinceTheLastKeepAliveWasSent() throws Exception {
+    void remainingValidity_isTtlMinusMarginSinceLastKeepAlive() throws Exception {
         AtomicLong now = new AtomicLong();
-        Duration trust = SHORT.multipliedBy(9).dividedBy(10);
-        try (RestartLock.Claim claim =
-                cluster.lock(SHORT, new QuickTime(now::get, pause -> {})).join(Cluster.claimant("keeper"))) {
-            assertEquals(trust, claim.trustedFor());
-            Duration since = Duration.ofSeconds(5);
-            now.set(since.toNanos());
-            Duration kept = Await.until(
-                    "it is kept alive", SOON, claim::trustedFor, left -> left.compareTo(trust.minus(since)) > 0);
-            assertEquals(trust, kept);
+        Duration validity = SHORT_TTL.multipliedBy(9).dividedBy(10);
+        try (RestartLock.Claim claim = fixture.lock(SHORT_TTL, new QuickTime(now::get, pause -> {}))
+                .join(CoordinationFixture.claimant("keeper"))) {
+            assertEquals(validity, claim.remainingValidity());
+            Duration elapsed = Duration.ofSeconds(5);
+            now.set(elapsed.toNanos());
+            Duration renewed = Await.until(
+                    "it is kept alive",
+                    TIMEOUT,
+                    claim::remainingValidity,
+                    remaining -> remaining.compareTo(validity.minus(elapsed)) > 0);
+            assertEquals(validity, renewed);
         }
     }
 
     @Tag("long")
     @Test
-    void aHolderThatReachesNoMemberDistrustsItsLockBeforeEtcdGivesItAway() throws Exception {
+    void remainingValidity_partitionedHolder_endsBeforeLeaseExpires() throws Exception {
         // The holder talks to one follower only, and that follower is then paused.
-        EtcdProcess reached = cluster.members().followers().get(0);
-        RestartLock cutOff = new RestartLock(
-                cluster.through(List.of(reached.clientUrl())), cluster.keys(), new SystemTime(), SHORT, Cluster.CALL);
-        RestartLock.Claim claim = cutOff.join(Cluster.claimant("cut-off"));
-        assertTrue(awaitTurn(claim, new NeverGivenUp()));
-        reached.pause();
+        EtcdProcess follower = fixture.members().followers().get(0);
+        RestartLock partitioned = new RestartLock(
+                fixture.etcd(List.of(follower.clientUrl())),
+                fixture.keys(),
+                new SystemTime(),
+                SHORT_TTL,
+                CoordinationFixture.CALL_TIMEOUT);
+        RestartLock.Claim claim = partitioned.join(CoordinationFixture.claimant("cut-off"));
+        assertTrue(acquire(claim, new RecordingWaitHandler()));
+        follower.pause();
         try {
-            RestartLock others = new RestartLock(
-                    cluster.through(cluster.members().endpoints().stream()
-                            .filter(url -> !url.equals(reached.clientUrl()))
+            RestartLock observer = new RestartLock(
+                    fixture.etcd(fixture.members().endpoints().stream()
+                            .filter(url -> !url.equals(follower.clientUrl()))
                             .toList()),
-                    cluster.keys(),
+                    fixture.keys(),
                     new SystemTime(),
-                    LONG,
-                    Cluster.CALL);
-            boolean trustedAfterItWasGone = Await.until(
+                    LONG_TTL,
+                    CoordinationFixture.CALL_TIMEOUT);
+            boolean validAfterExpiry = Await.until(
                     "etcd gives the lock away",
-                    LONG,
+                    LONG_TTL,
                     () -> {
                         // The order matters: a place that was trusted before the look may rightly be gone when the look
                         // ends.
-                        boolean gone = !others.queue().contains(claim.place());
-                        boolean trusted = claim.trustedFor().compareTo(Duration.ZERO) > 0;
-                        return new boolean[] {gone, gone && trusted};
+                        boolean expired = !observer.queue().contains(claim.createKey());
+                        boolean valid = claim.remainingValidity().compareTo(Duration.ZERO) > 0;
+                        return new boolean[] {expired, expired && valid};
                     },
-                    seen -> seen[0])[1];
-            assertFalse(trustedAfterItWasGone);
+                    flags -> flags[0])[1];
+            assertFalse(validAfterExpiry);
         } finally {
-            reached.resume();
-            cluster.members().awaitHealthy(SOON);
+            follower.resume();
+            fixture.members().awaitHealthy(TIMEOUT);
         }
         claim.close();
     }
 
     @Test
-    void aPlaceWhoseLeaseIsRevokedIsLostAndSaysSo() throws Exception {
-        RestartLock lock = cluster.lock(LONG);
-        RestartLock.Claim holder = lock.join(Cluster.claimant("holder"));
-        RestartLock.Claim waiter = lock.join(Cluster.claimant("waiter"));
-        NeverGivenUp waiting = new NeverGivenUp();
-        CompletableFuture<Boolean> turn = turnOf(waiter, waiting);
-        Await.until("it waits", SOON, () -> !waiting.waitedFor.isEmpty());
-        EtcdConnection any = cluster.etcd().members().get(0);
-        any.revokeLease(waiter.place().lease(), Cluster.CALL);
+    void await_leaseRevoked_throws() throws Exception {
+        RestartLock lock = fixture.lock(LONG_TTL);
+        RestartLock.Claim holder = lock.join(CoordinationFixture.claimant("holder"));
+        RestartLock.Claim waiter = lock.join(CoordinationFixture.claimant("waiter"));
+        RecordingWaitHandler handler = new RecordingWaitHandler();
+        CompletableFuture<Boolean> acquired = acquireAsync(waiter, handler);
+        Await.until("it waits", TIMEOUT, () -> !handler.predecessors.isEmpty());
+        EtcdConnection connection = fixture.etcd().members().get(0);
+        connection.revokeLease(waiter.createKey().lease(), CoordinationFixture.CALL_TIMEOUT);
         waiter.wake();
         ExecutionException failure =
-                assertThrows(ExecutionException.class, () -> turn.get(SOON.toSeconds(), TimeUnit.SECONDS));
+                assertThrows(ExecutionException.class, () -> acquired.get(TIMEOUT.toSeconds(), TimeUnit.SECONDS));
         assertTrue(String.valueOf(failure).contains("lost"), failure.toString());
         waiter.close();
         holder.close();
     }
 
     @Test
-    void anOperatorWithEtcdctlHoldsAllRestartsAndIsSeenToDoSo() throws Exception {
-        RestartLock lock = cluster.lock(LONG);
-        Process operator = etcdctlLock();
+    void await_etcdctlHoldsLock_blocksUntilReleased() throws Exception {
+        RestartLock lock = fixture.lock(LONG_TTL);
+        Process operator = startEtcdctlLock();
         RestartLock.Claim agent;
         try {
-            RestartLock.Queue held = Await.until(
+            RestartLock.LockQueue lockQueue = Await.until(
                     "etcdctl holds the lock",
-                    SOON,
+                    TIMEOUT,
                     lock::queue,
                     queue -> queue.holder().isPresent());
-            assertTrue(lock.describe(held.holder().orElseThrow()).contains("etcdctl lock"));
-            agent = lock.join(Cluster.claimant("agent"));
-            NeverGivenUp waiting = new NeverGivenUp();
-            CompletableFuture<Boolean> turn = turnOf(agent, waiting);
-            Await.until("the agent waits", SOON, () -> !waiting.waitedFor.isEmpty());
-            assertFalse(turn.isDone());
+            assertTrue(lock.describe(lockQueue.holder().orElseThrow()).contains("etcdctl lock"));
+            agent = lock.join(CoordinationFixture.claimant("agent"));
+            RecordingWaitHandler handler = new RecordingWaitHandler();
+            CompletableFuture<Boolean> acquired = acquireAsync(agent, handler);
+            Await.until("the agent waits", TIMEOUT, () -> !handler.predecessors.isEmpty());
+            assertFalse(acquired.isDone());
             operator.destroy();
-            assertTrue(turn.get(SOON.toSeconds(), TimeUnit.SECONDS));
+            assertTrue(acquired.get(TIMEOUT.toSeconds(), TimeUnit.SECONDS));
         } finally {
-            operator.destroyForcibly().waitFor(SOON.toSeconds(), TimeUnit.SECONDS);
+            operator.destroyForcibly().waitFor(TIMEOUT.toSeconds(), TimeUnit.SECONDS);
         }
         agent.close();
     }
 
     @Test
-    void etcdctlWaitsForAnAgentThatHoldsTheLock() throws Exception {
-        RestartLock lock = cluster.lock(LONG);
-        RestartLock.Claim agent = lock.join(Cluster.claimant("agent"));
-        assertTrue(awaitTurn(agent, new NeverGivenUp()));
-        Process operator = etcdctlLock();
+    void etcdctlLock_agentHoldsLock_blocksUntilReleased() throws Exception {
+        RestartLock lock = fixture.lock(LONG_TTL);
+        RestartLock.Claim agent = lock.join(CoordinationFixture.claimant("agent"));
+        assertTrue(acquire(agent, new RecordingWaitHandler()));
+        Process operator = startEtcdctlLock();
         try {
             Await.until(
                     "etcdctl queues up",
-                    SOON,
+                    TIMEOUT,
                     lock::queue,
-                    queue -> queue.waiting().size() == 1);
+                    queue -> queue.waiters().size() == 1);
             assertEquals(
                     "agent",
                     lock.claimant(lock.queue().holder().orElseThrow())
@@ -215,34 +222,34 @@ final class RestartLockIT {
             agent.close();
             Await.until(
                     "etcdctl holds the lock",
-                    SOON,
+                    TIMEOUT,
                     lock::queue,
-                    queue -> queue.waiting().isEmpty() && queue.holder().isPresent());
+                    queue -> queue.waiters().isEmpty() && queue.holder().isPresent());
         } finally {
             operator.destroy();
-            operator.waitFor(SOON.toSeconds(), TimeUnit.SECONDS);
+            operator.waitFor(TIMEOUT.toSeconds(), TimeUnit.SECONDS);
         }
     }
 
-    private Process etcdctlLock() throws IOException {
+    private Process startEtcdctlLock() throws IOException {
         ProcessBuilder builder = new ProcessBuilder(
                 EtcdBinaries.etcdctl().toString(),
-                "--endpoints=" + cluster.members().endpoints().get(0),
+                "--endpoints=" + fixture.members().endpoints().get(0),
                 "lock",
-                cluster.keys().restartLockName());
+                fixture.keys().restartLockName());
         builder.environment().put("ETCDCTL_API", "3");
         return builder.redirectErrorStream(true)
                 .redirectOutput(ProcessBuilder.Redirect.DISCARD)
                 .start();
     }
 
-    private CompletableFuture<Boolean> turnOf(RestartLock.Claim claim, RestartLock.Waiting waiting) {
-        return CompletableFuture.supplyAsync(() -> awaitTurn(claim, waiting), threads);
+    private CompletableFuture<Boolean> acquireAsync(RestartLock.Claim claim, RestartLock.WaitHandler handler) {
+        return CompletableFuture.supplyAsync(() -> acquire(claim, handler), executor);
     }
 
-    private static boolean awaitTurn(RestartLock.Claim claim, RestartLock.Waiting waiting) {
+    private static boolean acquire(RestartLock.Claim claim, RestartLock.WaitHandler handler) {
         try {
-            return claim.await(waiting);
+            return claim.await(handler);
         } catch (CoordinationException e) {
             throw new CompletionException(e);
         } catch (InterruptedException e) {
@@ -251,18 +258,18 @@ final class RestartLockIT {
         }
     }
 
-    private static final class NeverGivenUp implements RestartLock.Waiting {
-        private final List<String> waitedFor = new CopyOnWriteArrayList<>();
-        private volatile boolean givenUp;
+    private static final class RecordingWaitHandler implements RestartLock.WaitHandler {
+        private final List<String> predecessors = new CopyOnWriteArrayList<>();
+        private volatile boolean canceled;
 
         @Override
-        public void waitingFor(KeyValue predecessor, int ahead) {
-            waitedFor.add(predecessor.key());
+        public void onWaitingFor(KeyValue predecessor, int ahead) {
+            predecessors.add(predecessor.key());
         }
 
         @Override
-        public boolean givenUp() {
-            return givenUp;
+        public boolean isCanceled() {
+            return canceled;
         }
     }
 }

@@ -7,7 +7,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import io.etcdagent.daemon.api.Samples;
 import io.etcdagent.daemon.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.daemon.coordination.SharedState.CachedDisruption;
-import io.etcdagent.daemon.coordination.SharedState.CachedDisruption.Content;
+import io.etcdagent.daemon.coordination.SharedState.CachedDisruption.State;
 import io.etcdagent.daemon.etcd.EtcdConnection;
 import io.etcdagent.daemon.etcd.EtcdException;
 import io.etcdagent.daemon.etcd.EtcdFailover;
@@ -38,46 +38,47 @@ import org.junit.jupiter.api.extension.ExtendWith;
 @ExtendWith(SharedClusters.class)
 final class SharedStateIT {
 
-    private static final Duration SOON = Duration.ofSeconds(30);
+    private static final Duration TIMEOUT = Duration.ofSeconds(30);
     private static final Duration HOUR = Duration.ofHours(1);
     private static final String UNREACHABLE = "unreachable";
 
-    private record Watched(URI member, EtcdConnection.WatchListener listener) {}
+    private record RecordedWatch(URI member, EtcdConnection.WatchListener listener) {}
 
-    private final AtomicLong ahead = new AtomicLong();
-    private final List<EtcdConnection> asked = new CopyOnWriteArrayList<>();
-    private final List<Watched> watches = new CopyOnWriteArrayList<>();
-    private Cluster cluster;
+    private final AtomicLong clockOffset = new AtomicLong();
+    private final List<EtcdConnection> reachableMembers = new CopyOnWriteArrayList<>();
+    private final List<RecordedWatch> watches = new CopyOnWriteArrayList<>();
+    private CoordinationFixture fixture;
     private SharedState state;
 
     @BeforeEach
     void connect(LocalCluster shared) throws Exception {
-        cluster = new Cluster(shared, "/shared-state");
-        cluster.etcd().commit(Transaction.begin().delete(cluster.keys().disruption()), Cluster.CALL);
-        cluster.etcd().members().forEach(member -> asked.add(noting(member)));
+        fixture = new CoordinationFixture(shared, "/shared-state");
+        fixture.etcd()
+                .commit(Transaction.begin().delete(fixture.keys().disruption()), CoordinationFixture.CALL_TIMEOUT);
+        fixture.etcd().members().forEach(member -> reachableMembers.add(recordWatches(member)));
         state = state(Duration.ofMillis(20));
     }
 
     /** Reads the record at this interval, and whenever the watch reports a change. */
     private SharedState state(Duration interval) {
-        return state(interval, new TestTime(() -> System.nanoTime() + ahead.get()));
+        return state(interval, new TestTime(() -> System.nanoTime() + clockOffset.get()));
     }
 
     private SharedState state(Duration interval, Time time) {
         return new SharedState(
-                new EtcdFailover(() -> asked, Duration.ofSeconds(10), System::nanoTime),
-                cluster.keys(),
-                Cluster.CALL,
+                new EtcdFailover(() -> reachableMembers, Duration.ofSeconds(10), System::nanoTime),
+                fixture.keys(),
+                CoordinationFixture.CALL_TIMEOUT,
                 interval,
                 time);
     }
 
     /** Wraps the member and remembers its watches, so that a test can end them. */
-    private EtcdConnection noting(EtcdConnection member) {
+    private EtcdConnection recordWatches(EtcdConnection member) {
         return (EtcdConnection) Proxy.newProxyInstance(
                 getClass().getClassLoader(), new Class<?>[] {EtcdConnection.class}, (proxy, method, arguments) -> {
                     if (method.getName().equals("watch")) {
-                        watches.add(new Watched(member.endpoint(), (EtcdConnection.WatchListener) arguments[1]));
+                        watches.add(new RecordedWatch(member.endpoint(), (EtcdConnection.WatchListener) arguments[1]));
                     }
                     try {
                         return method.invoke(member, arguments);
@@ -90,65 +91,68 @@ final class SharedStateIT {
     @AfterEach
     void disconnect() {
         state.close();
-        cluster.close();
+        fixture.close();
     }
 
     @Test
-    void beforeTheFirstLookNothingIsKnown() {
+    void disruption_beforeFirstPoll_isNeverRead() {
         CachedDisruption latest = state.disruption();
 
-        assertEquals(new Content.NeverRead(), latest.content());
-        ahead.set(HOUR.toNanos());
+        assertEquals(new State.NeverRead(), latest.state());
+        clockOffset.set(HOUR.toNanos());
         assertTrue(state.disruption().age().compareTo(HOUR) >= 0);
     }
 
     @Test
-    void theWatchTellsOfTheRecordLongBeforeTheNextLook() throws Exception {
+    void disruption_recordChanges_updatesBeforeNextPoll() throws Exception {
         state = state(HOUR);
         state.start();
-        awaitContent(new Content.NoRecord());
+        awaitState(new State.Absent());
 
         put(VersionedJson.write(disruption()));
-        DisruptionRecord.Standing standing = cluster.record().read().orElseThrow();
-        awaitContent(new Content.Present(standing));
+        DisruptionRecord.StoredDisruption stored = fixture.record().read().orElseThrow();
+        awaitState(new State.Present(stored));
 
-        cluster.record().clear(standing.token());
-        awaitContent(new Content.NoRecord());
+        fixture.record().clear(stored.token());
+        awaitState(new State.Absent());
     }
 
     @Test
-    void whatHasNotChangedIsNotReadAgainForAMinuteAndWhatHasIsReadAtOnce() throws Exception {
+    void get_cachesUntilChangeOrExpiry() throws Exception {
         put("one");
         state.start();
-        Await.until("what was read is kept", SOON, this::readWithoutEtcd, "one"::equals);
-        List<EtcdConnection> all = List.copyOf(asked);
-        asked.clear();
+        Await.until("what was read is kept", TIMEOUT, this::readWithoutEtcd, "one"::equals);
+        List<EtcdConnection> members = List.copyOf(reachableMembers);
+        reachableMembers.clear();
 
-        cluster.etcd().commit(Transaction.begin().put(cluster.keys().highWaters() + "1", "of others"), Cluster.CALL);
+        fixture.etcd()
+                .commit(
+                        Transaction.begin().put(fixture.keys().highWaterMarks() + "1", "of others"),
+                        CoordinationFixture.CALL_TIMEOUT);
         assertEquals("one", read());
         put("two");
-        Await.until("the change is heard", SOON, this::read, UNREACHABLE::equals);
-        asked.addAll(all);
-        Await.until("it is read and kept", SOON, this::readWithoutEtcd, "two"::equals);
+        Await.until("the change is heard", TIMEOUT, this::read, UNREACHABLE::equals);
+        reachableMembers.addAll(members);
+        Await.until("it is read and kept", TIMEOUT, this::readWithoutEtcd, "two"::equals);
 
-        asked.clear();
-        ahead.set(Duration.ofMinutes(2).toNanos());
+        reachableMembers.clear();
+        clockOffset.set(Duration.ofMinutes(2).toNanos());
         assertEquals(UNREACHABLE, read());
     }
 
     /** A change without an active watch would never be reported. */
     @Test
-    void aWatchThatEndsIsBegunAtAnotherMemberAndAllIsReadAnew() throws Exception {
+    void watch_ends_reconnectsToAnotherMemberAndReloads() throws Exception {
         put("one");
         state.start();
-        Await.until("what was read is kept", SOON, this::readWithoutEtcd, "one"::equals);
-        Watched first = watches.get(0);
+        Await.until("what was read is kept", TIMEOUT, this::readWithoutEtcd, "one"::equals);
+        RecordedWatch first = watches.get(0);
 
         first.listener().ended(new EtcdException(EtcdException.Kind.UNREACHABLE, "ended by a test"));
 
-        Await.until("another watch is begun", SOON, () -> watches.size() > 1);
+        Await.until("another watch is begun", TIMEOUT, () -> watches.size() > 1);
         assertNotEquals(first.member(), watches.get(1).member());
-        Await.until("what was read is kept again", SOON, this::readWithoutEtcd, "one"::equals);
+        Await.until("what was read is kept again", TIMEOUT, this::readWithoutEtcd, "one"::equals);
     }
 
     /**
@@ -156,57 +160,60 @@ final class SharedStateIT {
      * a second, forever.
      */
     @Test
-    void whileEtcdCannotBeAskedItIsTriedLessAndLessOften() {
-        List<Duration> pauses = new CopyOnWriteArrayList<>();
-        asked.clear();
-        state = state(Duration.ofSeconds(5), new QuickTime(System::nanoTime, pauses::add));
+    void poll_etcdUnreachable_backsOffExponentially() {
+        List<Duration> delays = new CopyOnWriteArrayList<>();
+        reachableMembers.clear();
+        state = state(Duration.ofSeconds(5), new QuickTime(System::nanoTime, delays::add));
 
         state.start();
 
-        Await.until("it has looked several times", SOON, () -> pauses.size() > 6);
+        Await.until("it has looked several times", TIMEOUT, () -> delays.size() > 6);
         assertEquals(
                 List.of(300, 600, 1200, 2400, 4800, 5000, 5000),
-                pauses.stream().limit(7).map(pause -> (int) pause.toMillis()).toList());
+                delays.stream().limit(7).map(delay -> (int) delay.toMillis()).toList());
     }
 
     @Test
-    void withoutAnAnswerTheLastKnownRecordIsToldWithItsAge() throws Exception {
+    void disruption_etcdUnreachable_returnsCachedRecordWithAge() throws Exception {
         put(VersionedJson.write(disruption()));
-        Content present = new Content.Present(cluster.record().read().orElseThrow());
+        State present = new State.Present(fixture.record().read().orElseThrow());
         state.start();
-        awaitContent(present);
+        awaitState(present);
 
-        asked.clear();
-        ahead.set(HOUR.toNanos());
+        reachableMembers.clear();
+        clockOffset.set(HOUR.toNanos());
         Await.until(
-                "a look fails", SOON, state::disruption, seen -> seen.failure().isPresent());
+                "a look fails",
+                TIMEOUT,
+                state::disruption,
+                cached -> cached.failure().isPresent());
         // A look that succeeded may have been under way when the clock was moved first.
-        ahead.set(2 * HOUR.toNanos());
+        clockOffset.set(2 * HOUR.toNanos());
 
-        CachedDisruption old = state.disruption();
-        assertEquals(present, old.content());
-        assertTrue(old.age().compareTo(Duration.ofMinutes(59)) > 0, old.toString());
-        assertTrue(old.failure().orElseThrow().contains("cannot be read"), old.toString());
+        CachedDisruption stale = state.disruption();
+        assertEquals(present, stale.state());
+        assertTrue(stale.age().compareTo(Duration.ofMinutes(59)) > 0, stale.toString());
+        assertTrue(stale.failure().orElseThrow().contains("cannot be read"), stale.toString());
     }
 
     @Test
-    void aRecordOfAnotherVersionIsKnownAsOneThatIsNotUnderstood() throws Exception {
+    void disruption_unsupportedVersion_isReportedAsUnsupported() throws Exception {
         state.start();
         put("{\"version\":2}");
 
-        CachedDisruption seen = Await.until(
-                "it is seen", SOON, state::disruption, latest -> latest.content() instanceof Content.NotUnderstood);
-        assertTrue(((Content.NotUnderstood) seen.content()).why().contains("version 2"), seen.toString());
+        CachedDisruption cached = Await.until(
+                "it is seen", TIMEOUT, state::disruption, latest -> latest.state() instanceof State.Unsupported);
+        assertTrue(((State.Unsupported) cached.state()).reason().contains("version 2"), cached.toString());
     }
 
     @Test
-    void closingEndsTheThread() {
+    void close_stopsThread() {
         // Other tests run agents in this process, too.
-        Set<Thread> others = Thread.getAllStackTraces().keySet();
+        Set<Thread> existingThreads = Thread.getAllStackTraces().keySet();
         state.start();
-        awaitContent(new Content.NoRecord());
+        awaitState(new State.Absent());
         Thread thread = Thread.getAllStackTraces().keySet().stream()
-                .filter(each -> each.getName().equals("shared-state") && !others.contains(each))
+                .filter(candidate -> candidate.getName().equals("shared-state") && !existingThreads.contains(candidate))
                 .findFirst()
                 .orElseThrow();
 
@@ -215,12 +222,12 @@ final class SharedStateIT {
         assertEquals(Thread.State.TERMINATED, thread.getState());
     }
 
-    private void awaitContent(Content content) {
+    private void awaitState(State expected) {
         Await.until(
-                "what is known is " + content,
-                SOON,
+                "what is known is " + expected,
+                TIMEOUT,
                 state::disruption,
-                latest -> latest.content().equals(content));
+                latest -> latest.state().equals(expected));
     }
 
     /**
@@ -229,16 +236,16 @@ final class SharedStateIT {
      */
     private String readWithoutEtcd() {
         read();
-        List<EtcdConnection> all = List.copyOf(asked);
-        asked.clear();
-        String known = read();
-        asked.addAll(all);
-        return known;
+        List<EtcdConnection> members = List.copyOf(reachableMembers);
+        reachableMembers.clear();
+        String value = read();
+        reachableMembers.addAll(members);
+        return value;
     }
 
     private String read() {
         try {
-            return state.get(cluster.keys().disruption(), Cluster.CALL)
+            return state.get(fixture.keys().disruption(), CoordinationFixture.CALL_TIMEOUT)
                     .map(KeyValue::value)
                     .orElse("");
         } catch (EtcdException e) {
@@ -247,7 +254,8 @@ final class SharedStateIT {
     }
 
     private void put(String value) throws EtcdException {
-        cluster.etcd().commit(Transaction.begin().put(cluster.keys().disruption(), value), Cluster.CALL);
+        fixture.etcd()
+                .commit(Transaction.begin().put(fixture.keys().disruption(), value), CoordinationFixture.CALL_TIMEOUT);
     }
 
     private static Disruption disruption() {

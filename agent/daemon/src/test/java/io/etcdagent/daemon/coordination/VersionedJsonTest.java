@@ -15,35 +15,35 @@ import org.junit.jupiter.params.provider.ValueSource;
 class VersionedJsonTest {
 
     @Test
-    void whatWasWrittenIsReadButForFieldsThatANewerAgentAdded() throws CoordinationException {
+    void read_unknownField_isIgnoredUnlessStrict() throws CoordinationException {
         Disruption written = Samples.disruption("op-1", OperationKind.RESTART, Phase.MOVE_LEADER, "now");
-        String more = VersionedJson.write(written).replaceFirst("\\{", "{\"colour\":[\"red\",{}],");
+        String withExtraField = VersionedJson.write(written).replaceFirst("\\{", "{\"colour\":[\"red\",{}],");
 
-        assertEquals(written, VersionedJson.read(more, Disruption.class, "/x"));
-        assertEquals(written, VersionedJson.readStrictly(VersionedJson.write(written), Disruption.class, "/x"));
+        assertEquals(written, VersionedJson.read(withExtraField, Disruption.class, "/x"));
+        assertEquals(written, VersionedJson.readStrict(VersionedJson.write(written), Disruption.class, "/x"));
         assertThrows(
-                CoordinationException.NotUnderstood.class,
-                () -> VersionedJson.readStrictly(more, Disruption.class, "/x"));
+                CoordinationException.UnsupportedFormatException.class,
+                () -> VersionedJson.readStrict(withExtraField, Disruption.class, "/x"));
     }
 
     @ParameterizedTest
     @ValueSource(ints = {0, 2, -1})
-    void anotherVersionIsLeftAloneWithWhatToDo(int version) {
-        String refusal = refusal("{\"version\":" + version + ",\"phase\":{\"new\":true}}");
+    void read_otherVersion_throwsWithRemedy(int version) {
+        String message = readError("{\"version\":" + version + ",\"phase\":{\"new\":true}}");
 
-        assertTrue(refusal.startsWith("/x has version " + version + ", "), refusal);
-        assertTrue(refusal.endsWith("upgrade the agent on this node"), refusal);
+        assertTrue(message.startsWith("/x has version " + version + ", "), message);
+        assertTrue(message.endsWith("upgrade the agent on this node"), message);
     }
 
     @ParameterizedTest
     @ValueSource(strings = {"", "null", "{", "{}", "{\"version\":null}", "{\"version\":\"one\"}", "{\"version\":1}"})
-    void whatIsNoSuchValueIsLeftAlone(String text) {
-        String refusal = refusal(text);
+    void read_malformedValue_throws(String text) {
+        String message = readError(text);
 
-        assertTrue(refusal.startsWith("/x does not contain what etcd-agent writes there"), refusal);
+        assertTrue(message.startsWith("/x does not contain what etcd-agent writes there"), message);
     }
 
-    private String refusal(String text) {
+    private String readError(String text) {
         return assertThrows(CoordinationException.class, () -> VersionedJson.read(text, Disruption.class, "/x"))
                 .getMessage();
     }

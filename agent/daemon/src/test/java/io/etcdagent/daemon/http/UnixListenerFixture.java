@@ -51,7 +51,7 @@ public final class UnixListenerFixture implements AutoCloseable {
 
     /** The user that the kernel reports when a test connects. */
     public static int currentUid() throws IOException {
-        return ReadAccess.ownUid();
+        return ReadAccess.effectiveUid();
     }
 
     public static UnixListenerFixture withDefaults() throws IOException {

@@ -199,7 +199,7 @@ class AgentMetricsIT {
     private static CachedDisruption disruption(String since) {
         Disruption record = Samples.disruption("op-1", OperationKind.STOP, Phase.STOP, since);
         return new CachedDisruption(
-                new CachedDisruption.Content.Present(new DisruptionRecord.Standing(record, 1, 1)),
+                new CachedDisruption.State.Present(new DisruptionRecord.StoredDisruption(record, 1, 1)),
                 Duration.ofSeconds(1),
                 Optional.empty());
     }

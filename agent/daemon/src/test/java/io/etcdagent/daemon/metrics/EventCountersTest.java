@@ -99,17 +99,17 @@ class EventCountersTest {
         RestartLock.Listener claim = counters.lock().get();
         pass(100);
         assertEquals(0, now("waiting"));
-        claim.waits();
+        claim.onWaiting();
         pass(3);
         assertEquals(3, now("waiting"));
         assertEquals(0, now("held"));
 
-        claim.holds();
+        claim.onAcquired();
         pass(7);
         assertEquals(0, now("waiting"));
         assertEquals(7, now("held"));
 
-        claim.left();
+        claim.onReleased();
         pass(1);
         assertEquals(0, now("waiting"));
         assertEquals(0, now("held"));
@@ -118,16 +118,16 @@ class EventCountersTest {
     @Test
     void longestHeldClaimIsReported() {
         RestartLock.Listener first = counters.lock().get();
-        first.waits();
-        first.holds();
+        first.onWaiting();
+        first.onAcquired();
         pass(10);
         RestartLock.Listener second = counters.lock().get();
-        second.waits();
+        second.onWaiting();
         pass(5);
 
         assertEquals(15, now("held"));
         assertEquals(5, now("waiting"));
-        first.left();
+        first.onReleased();
         assertEquals(0, now("held"));
         assertEquals(5, now("waiting"));
     }

@@ -19,7 +19,7 @@ import io.etcdagent.daemon.testing.SharedClusters;
 import io.etcdagent.daemon.testing.TestConnections;
 import io.etcdagent.daemon.testing.TestSteps;
 import io.etcdagent.daemon.testing.TestTime;
-import io.etcdagent.daemon.time.Pulse;
+import io.etcdagent.daemon.time.Heartbeat;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.daemon.unit.Hooks.HookResult;
 import io.etcdagent.protocol.OperationKind;
@@ -415,7 +415,7 @@ class CrashRecoveryIT {
         Dependencies alone = new DependenciesBesideOneMember(
                         connections, URI.create("http://127.0.0.1:1"), Duration.ofSeconds(1))
                 .with(unit, this::look, journal, time);
-        return pass(new CrashRecovery(alone, DependenciesBesideOneMember.procedures(alone), new Pulse(now::get)));
+        return pass(new CrashRecovery(alone, DependenciesBesideOneMember.procedures(alone), new Heartbeat(now::get)));
     }
 
     /**
@@ -509,7 +509,7 @@ class CrashRecoveryIT {
     }
 
     private OperationRun run(JournalEntry recovery, Dependencies dependencies) {
-        OperationEvents events = new OperationEvents(recovery, NODE.memberName(), new Pulse(now::get), time);
+        OperationEvents events = new OperationEvents(recovery, NODE.memberName(), new Heartbeat(now::get), time);
         return new OperationRun(recovery, request(OperationKind.RECOVER), Duration.ZERO, NODE, events, dependencies);
     }
 
@@ -532,7 +532,7 @@ class CrashRecoveryIT {
     private CrashRecovery crashRecovery() {
         Dependencies dependencies = beside.with(unit, steps, this::look, journal, time);
         return new CrashRecovery(
-                dependencies, DependenciesBesideOneMember.procedures(dependencies), new Pulse(now::get));
+                dependencies, DependenciesBesideOneMember.procedures(dependencies), new Heartbeat(now::get));
     }
 
     /** While {@code home} is true, the only member leads and serves reads; otherwise no member answers. */

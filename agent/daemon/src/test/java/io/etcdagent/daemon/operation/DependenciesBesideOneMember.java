@@ -24,7 +24,7 @@ import io.etcdagent.daemon.preflight.PreflightReport;
 import io.etcdagent.daemon.testing.SampleCluster;
 import io.etcdagent.daemon.testing.TestSteps;
 import io.etcdagent.daemon.testing.TestUnit;
-import io.etcdagent.daemon.time.Pulse;
+import io.etcdagent.daemon.time.Heartbeat;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.daemon.unit.EtcdUnit;
 import io.etcdagent.daemon.unit.Hooks;
@@ -181,7 +181,7 @@ public record DependenciesBesideOneMember(EtcdConnections connections, URI endpo
     /** Returns a run that continues from the checkpoint. */
     public static OperationRun resume(JournalEntry checkpoint, Dependencies dependencies) {
         Time time = dependencies.time();
-        OperationEvents events = new OperationEvents(checkpoint, NODE.memberName(), new Pulse(time::nanos), time);
+        OperationEvents events = new OperationEvents(checkpoint, NODE.memberName(), new Heartbeat(time::nanos), time);
         return new OperationRun(checkpoint, request(checkpoint.kind()), Duration.ZERO, NODE, events, dependencies);
     }
 

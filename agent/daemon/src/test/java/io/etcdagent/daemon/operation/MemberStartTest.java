@@ -13,7 +13,7 @@ import io.etcdagent.daemon.operation.DependenciesBesideOneMember.MemoryJournal;
 import io.etcdagent.daemon.testing.QuickTime;
 import io.etcdagent.daemon.testing.SampleCluster;
 import io.etcdagent.daemon.testing.TestConnections;
-import io.etcdagent.daemon.time.Pulse;
+import io.etcdagent.daemon.time.Heartbeat;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.protocol.OperationKind;
 import java.net.URI;
@@ -79,7 +79,7 @@ class MemberStartTest {
                 new OperationEvents(
                         accepted("op-1", request(OperationKind.RESTART)),
                         NODE.memberName(),
-                        new Pulse(time::nanos),
+                        new Heartbeat(time::nanos),
                         time));
         return Gate.joinNames(member.awaitBack(time.after(MINUTE)));
     }

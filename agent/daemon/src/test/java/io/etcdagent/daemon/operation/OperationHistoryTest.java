@@ -9,7 +9,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.operation.OperationHistory.Saved;
 import io.etcdagent.daemon.testing.TestTime;
-import io.etcdagent.daemon.time.Pulse;
+import io.etcdagent.daemon.time.Heartbeat;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.protocol.OperationEvent;
 import io.etcdagent.protocol.OperationKind;
@@ -79,8 +79,8 @@ final class OperationHistoryTest {
         return new OperationEvents(accepted(id, request(OperationKind.RESTART)), NODE.memberName(), pulse(), time);
     }
 
-    private static Pulse pulse() {
-        return new Pulse(System::nanoTime);
+    private static Heartbeat pulse() {
+        return new Heartbeat(System::nanoTime);
     }
 
     private OperationEvents written(String id) {

@@ -13,7 +13,7 @@ import io.etcdagent.daemon.etcd.EtcdException;
 import io.etcdagent.daemon.operation.DependenciesBesideOneMember.MemoryJournal;
 import io.etcdagent.daemon.testing.QuickTime;
 import io.etcdagent.daemon.testing.TestConnections;
-import io.etcdagent.daemon.time.Pulse;
+import io.etcdagent.daemon.time.Heartbeat;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
@@ -41,7 +41,7 @@ class OperationRunTest {
     private final AtomicLong now = new AtomicLong();
 
     private final Time time = new QuickTime(now::get, pause -> now.addAndGet(pause.toNanos()));
-    private final Pulse pulse = new Pulse(time::nanos);
+    private final Heartbeat pulse = new Heartbeat(time::nanos);
     private final TestConnections connections = TestConnections.plain();
     private final Dependencies dependencies = new DependenciesBesideOneMember(
                     connections, URI.create("http://127.0.0.1:1"), Duration.ofSeconds(1))
@@ -124,7 +124,7 @@ class OperationRunTest {
 
         run.call("a long call", () -> {
             Await.until("a minute passes", SOON, () -> now.get() > MINUTE.toNanos());
-            silence[0] = pulse.silence();
+            silence[0] = pulse.timeSinceProgress();
         });
 
         assertTrue(silence[0].toSeconds() < 2, silence[0]::toString);

@@ -74,7 +74,7 @@ final class RestartIT {
 
     private boolean forksAtStart;
 
-    private Optional<DisruptionRecord.Standing> recordLeft = Optional.empty();
+    private Optional<DisruptionRecord.StoredDisruption> recordLeft = Optional.empty();
 
     @TempDir
     private Path directory;

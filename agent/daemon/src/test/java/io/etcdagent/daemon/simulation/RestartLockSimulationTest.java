@@ -69,7 +69,7 @@ class RestartLockSimulationTest {
         }
 
         private boolean holdsLock() {
-            return claim.filter(held -> !held.lost()).isPresent();
+            return claim.filter(held -> !held.isLost()).isPresent();
         }
 
         private void work(SimulatedTime time) {
@@ -80,7 +80,7 @@ class RestartLockSimulationTest {
                             .toList(),
                     Duration.ofSeconds(3),
                     time::nanos);
-            RestartLock lock = new RestartLock(members, KEYS, time, RestartLock.TIME_TO_LIVE, CALL);
+            RestartLock lock = new RestartLock(members, KEYS, time, RestartLock.LEASE_TTL, CALL);
             DisruptionRecord record = new DisruptionRecord(members, KEYS, CALL);
             while (true) {
                 try {
@@ -109,10 +109,10 @@ class RestartLockSimulationTest {
                 try {
                     // An agent that does not check the record first must still be kept from working by it.
                     boolean looks = scheduler.random().nextBoolean();
-                    while (looks && record.read().isPresent() && !joined.lost()) {
+                    while (looks && record.read().isPresent() && !joined.isLost()) {
                         scheduler.sleep(Duration.ofSeconds(1), "waits until nobody is at work");
                     }
-                    DisruptionRecord.Standing mark = record.mark(joined.place(), disruption());
+                    DisruptionRecord.StoredDisruption mark = record.create(joined.createKey(), disruption());
                     atWork = true;
                     scheduler.sleep(scheduler.between(Duration.ZERO, Duration.ofSeconds(40)), "is at work");
                     atWork = false;
@@ -127,7 +127,7 @@ class RestartLockSimulationTest {
 
         /** The record shows which host was working when its agent died or lost the answers to its writes. */
         private void finishWhatWasBegun(DisruptionRecord record) throws CoordinationException {
-            Optional<DisruptionRecord.Standing> standing = record.read();
+            Optional<DisruptionRecord.StoredDisruption> standing = record.read();
             if (standing.isPresent() && standing.get().disruption().host().equals(name)) {
                 atWork = false;
                 record.clear(standing.get().token());
@@ -149,12 +149,12 @@ class RestartLockSimulationTest {
         }
     }
 
-    private static final class Patient implements RestartLock.Waiting {
+    private static final class Patient implements RestartLock.WaitHandler {
         @Override
-        public void waitingFor(KeyValue predecessor, int ahead) {}
+        public void onWaitingFor(KeyValue predecessor, int ahead) {}
 
         @Override
-        public boolean givenUp() {
+        public boolean isCanceled() {
             return false;
         }
     }

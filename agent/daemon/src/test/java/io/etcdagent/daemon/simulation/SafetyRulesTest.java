@@ -168,11 +168,14 @@ class SafetyRulesTest {
             new Rule(
                     "the lock is held by the first in the queue",
                     Simulation.LOCK,
-                    new Change("coordination/RestartLock", "key.createRevision() < place.createRevision()", "false")),
+                    new Change("coordination/RestartLock", "key.createRevision() < lockKey.createRevision()", "false")),
             new Rule(
                     "the lock is trusted from when its renewal was sent",
                     Simulation.LOCK,
-                    new Change("coordination/RestartLock", "sent + trust(given)", "time.nanos() + trust(given)")),
+                    new Change(
+                            "coordination/RestartLock",
+                            "sentNanos + validityNanos(grantedTtl)",
+                            "time.nanos() + validityNanos(grantedTtl)")),
 
             // The disruption record.
             new Rule(
@@ -207,7 +210,8 @@ class SafetyRulesTest {
             new Rule(
                     "a last look that is old is not trusted",
                     Simulation.AGENTS,
-                    new Change("operation/SafeStop", ".anyMatch(Deadline::passed)", ".anyMatch(deadline -> false)")));
+                    new Change(
+                            "operation/SafeStop", ".anyMatch(Deadline::isExpired)", ".anyMatch(deadline -> false)")));
 
     @Test
     void mutations_currentSource_eachMatchesExactlyOnceAndCompiles(@TempDir Path directory) throws IOException {

@@ -147,7 +147,7 @@ final class SimulatedAgent {
                 time::nanos,
                 () -> cluster().members().map(MemberList::clusterId));
         this.etcd = cluster;
-        RestartLock lock = new RestartLock(cluster, KEYS, time, RestartLock.TIME_TO_LIVE, CALL);
+        RestartLock lock = new RestartLock(cluster, KEYS, time, RestartLock.LEASE_TTL, CALL);
         DisruptionRecord record = new DisruptionRecord(cluster, KEYS, CALL);
         shared = new SharedState(cluster, KEYS, CALL, HEALTH_INTERVAL, time);
         registry = new AgentRegistry(shared, KEYS, CALL, this::registration, time);

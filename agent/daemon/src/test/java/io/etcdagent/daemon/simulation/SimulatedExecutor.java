@@ -57,7 +57,7 @@ final class SimulatedExecutor extends AbstractExecutorService {
         List<Call<T>> inSomeOrder = new ArrayList<>(calls);
         Collections.shuffle(inSomeOrder, random);
         for (Call<T> call : inSomeOrder) {
-            if (deadline.passed() || Thread.currentThread().isInterrupted()) {
+            if (deadline.isExpired() || Thread.currentThread().isInterrupted()) {
                 call.answer().cancel(true);
             } else {
                 call.make();

@@ -25,7 +25,7 @@ class AtomicFileTest {
     Path directory;
 
     @Test
-    void whatWasWrittenLastIsRead() throws IOException {
+    void read_returnsLastWrite() throws IOException {
         file().write("first");
         file().write("zwölf\n");
 
@@ -34,7 +34,7 @@ class AtomicFileTest {
     }
 
     @Test
-    void whatIsRemovedIsGone() throws IOException {
+    void remove_deletesFile() throws IOException {
         file().remove();
         file().write("first");
 
@@ -45,7 +45,7 @@ class AtomicFileTest {
     }
 
     @Test
-    void whatACrashLeftHalfWrittenIsIgnoredAndThenReplaced() throws IOException {
+    void write_partialTemporaryFile_isIgnoredAndReplaced() throws IOException {
         file().write("whole");
         Files.writeString(directory.resolve("state.json.new"), "half of a much longer te");
 
@@ -57,11 +57,11 @@ class AtomicFileTest {
     }
 
     @Test
-    void aReaderNeverSeesAPartOfAWrite() throws Exception {
+    void read_concurrentWrites_neverReturnsPartialContent() throws Exception {
         String a = "a".repeat(200_000);
         String b = "b".repeat(200_000);
         file().write(a);
-        CompletableFuture<Void> writing = CompletableFuture.runAsync(() -> {
+        CompletableFuture<Void> writer = CompletableFuture.runAsync(() -> {
             try {
                 for (int round = 0; round < 20; round++) {
                     file().write(round % 2 == 0 ? b : a);
@@ -70,19 +70,19 @@ class AtomicFileTest {
                 throw new AssertionError(e);
             }
         });
-        Set<String> seen = new HashSet<>();
+        Set<String> contents = new HashSet<>();
         do {
-            seen.add(file().read().orElse("nothing"));
-        } while (!writing.isDone());
-        writing.get(30, TimeUnit.SECONDS);
+            contents.add(file().read().orElse("nothing"));
+        } while (!writer.isDone());
+        writer.get(30, TimeUnit.SECONDS);
 
         assertTrue(
-                Set.of(a, b).containsAll(seen),
-                () -> "a text of " + seen.stream().map(String::length).toList() + " characters was seen");
+                Set.of(a, b).containsAll(contents),
+                () -> "a text of " + contents.stream().map(String::length).toList() + " characters was seen");
     }
 
     @Test
-    void aWriteThatFailsLeavesTheOldText() throws IOException {
+    void write_fails_keepsOldContent() throws IOException {
         file().write("old");
         Files.createDirectory(directory.resolve("state.json.new"));
 
@@ -92,14 +92,14 @@ class AtomicFileTest {
     }
 
     @Test
-    void bytesThatAreNoTextAreNotGuessedAt() throws IOException {
+    void read_invalidUtf8_throws() throws IOException {
         Files.write(path(), new byte[] {(byte) 0xff, 0});
 
         assertThrows(MalformedInputException.class, () -> file().read());
     }
 
     @Test
-    void whatIsMovedAsideTakesTheFirstFreeNumber() throws IOException {
+    void moveAside_usesFirstFreeNumber() throws IOException {
         file().write("first");
         assertEquals(directory.resolve("state.json.unreadable-1"), file().moveAside("unreadable"));
         assertFalse(Files.exists(path()));
@@ -112,7 +112,7 @@ class AtomicFileTest {
     }
 
     @Test
-    void aNameThatIsOnlyADanglingLinkIsTakenToo() throws IOException {
+    void moveAside_danglingSymlink_skipsItsName() throws IOException {
         Path link = directory.resolve("state.json.unreadable-1");
         Files.createSymbolicLink(link, directory.resolve("nowhere"));
         file().write("text");

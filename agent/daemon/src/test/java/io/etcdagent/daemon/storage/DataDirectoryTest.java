@@ -37,12 +37,12 @@ class DataDirectoryTest {
         root = root.toRealPath();
         data = root.resolve("etcd/default");
         wal = root.resolve("log/wal");
-        mounts = Files.writeString(root.resolve("mountinfo"), mounted("/"));
+        mounts = Files.writeString(root.resolve("mountinfo"), mountInfoLine("/"));
         write(data.resolve("member/snap/db"), "database");
         write(data.resolve("fixtures/client/cert.pem"), "certificate");
     }
 
-    private static String mounted(String path) {
+    private static String mountInfoLine(String path) {
         return "36 35 98:0 / " + path.replace(" ", "\\040") + " rw,noatime master:1 - ext4 /dev/sda1 rw\n";
     }
 
@@ -51,16 +51,16 @@ class DataDirectoryTest {
         Files.writeString(file, text);
     }
 
-    private DataDirectory directory(Optional<Path> ofWal) {
-        return new DataDirectory(data, ofWal, mounts);
+    private DataDirectory directory(Optional<Path> walDirectory) {
+        return new DataDirectory(data, walDirectory, mounts);
     }
 
-    private List<Rename> planned(Optional<Path> ofWal) throws IOException {
-        return directory(ofWal).plan(MEMBER, NOW);
+    private List<Rename> createPlan(Optional<Path> walDirectory) throws IOException {
+        return directory(walDirectory).plan(MEMBER, NOW);
     }
 
-    private String obstacle(Path ofWal) {
-        return String.valueOf(assertThrows(IOException.class, () -> planned(Optional.of(ofWal)))
+    private String planError(Path walDirectory) {
+        return String.valueOf(assertThrows(IOException.class, () -> createPlan(Optional.of(walDirectory)))
                 .getMessage());
     }
 
@@ -68,15 +68,15 @@ class DataDirectoryTest {
         return data.resolve("member");
     }
 
-    private Path aside(Path path) {
+    private Path movedPath(Path path) {
         return path.resolveSibling(path.getFileName() + SUFFIX);
     }
 
     /** Every file below the root, with its content. */
     private Map<String, String> files() throws IOException {
         Map<String, String> files = new TreeMap<>();
-        try (Stream<Path> all = Files.walk(root)) {
-            for (Path file : all.filter(Files::isRegularFile).toList()) {
+        try (Stream<Path> paths = Files.walk(root)) {
+            for (Path file : paths.filter(Files::isRegularFile).toList()) {
                 if (!file.equals(mounts)) {
                     files.put(root.relativize(file).toString(), Files.readString(file));
                 }
@@ -86,9 +86,9 @@ class DataDirectoryTest {
     }
 
     @Test
-    void memberIsRenamedAndTheRestStays() throws Exception {
-        List<Rename> plan = planned(Optional.empty());
-        assertEquals(List.of(new Rename(member(), aside(member()))), plan);
+    void moveAside_renamesOnlyMemberDirectory() throws Exception {
+        List<Rename> plan = createPlan(Optional.empty());
+        assertEquals(List.of(new Rename(member(), movedPath(member()))), plan);
 
         directory(Optional.empty()).moveAside(plan);
 
@@ -103,73 +103,73 @@ class DataDirectoryTest {
 
     /** For instance if a volume is mounted there, or if the sandbox makes the directory writable. */
     @Test
-    void theDataDirectoryMayBeAMountPointOrALink() throws Exception {
+    void moveAside_dataDirectoryIsMountPointOrSymlink_succeeds() throws Exception {
         Path disk = root.resolve("disk");
         Files.move(data, disk);
         Files.createSymbolicLink(data, disk);
-        Files.writeString(mounts, mounted(disk.toString()));
+        Files.writeString(mounts, mountInfoLine(disk.toString()));
 
-        directory(Optional.empty()).moveAside(planned(Optional.empty()));
+        directory(Optional.empty()).moveAside(createPlan(Optional.empty()));
 
         assertTrue(Files.isSymbolicLink(data));
         assertEquals("database", Files.readString(disk.resolve("member" + SUFFIX + "/snap/db")));
     }
 
     @Test
-    void walElsewhereIsMovedAfterTheDatabase() throws Exception {
+    void moveAside_separateWal_movesWalAfterDatabase() throws Exception {
         write(wal.resolve("0-0.wal"), "log");
 
-        List<Rename> plan = planned(Optional.of(wal));
+        List<Rename> plan = createPlan(Optional.of(wal));
         directory(Optional.of(wal)).moveAside(plan);
 
-        assertEquals(List.of(new Rename(member(), aside(member())), new Rename(wal, aside(wal))), plan);
-        assertEquals("log", Files.readString(aside(wal).resolve("0-0.wal")));
+        assertEquals(List.of(new Rename(member(), movedPath(member())), new Rename(wal, movedPath(wal))), plan);
+        assertEquals("log", Files.readString(movedPath(wal).resolve("0-0.wal")));
         assertFalse(Files.exists(wal), "etcd makes it itself");
     }
 
     @Test
-    void walInTheMemberDirectoryMovesWithIt() throws Exception {
+    void plan_walInsideMemberDirectory_hasOneRename() throws Exception {
         wal = member().resolve("wal");
         write(wal.resolve("0-0.wal"), "log");
 
-        assertEquals(List.of(new Rename(member(), aside(member()))), planned(Optional.of(wal)));
+        assertEquals(List.of(new Rename(member(), movedPath(member()))), createPlan(Optional.of(wal)));
     }
 
     /** The WAL could not be moved to a place inside its own directory, because etcd would delete it there. */
     @Test
-    void walThatCannotBeRenamedIsRefusedBeforeAnythingIsMoved() throws Exception {
+    void plan_walIsMountPoint_throwsAndMovesNothing() throws Exception {
         wal = root.resolve("my log/wal");
         write(wal.resolve("0-0.wal"), "log");
-        Files.writeString(mounts, mounted(wal.toString()));
+        Files.writeString(mounts, mountInfoLine(wal.toString()));
         Map<String, String> before = files();
 
-        String obstacle = obstacle(wal);
+        String message = planError(wal);
 
-        assertTrue(obstacle.startsWith(wal + " is a mount point, at least for the agent. Run"), obstacle);
+        assertTrue(message.startsWith(wal + " is a mount point, at least for the agent. Run"), message);
         assertEquals(before, files());
     }
 
     @Test
-    void dataInsideTheWalIsAnObstacle() {
-        String obstacle = obstacle(AtomicFile.directoryOf(data));
+    void plan_dataInsideWalDirectory_throws() {
+        String message = planError(AtomicFile.requireParent(data));
 
-        assertTrue(obstacle.contains("is inside that of the WAL"), obstacle);
+        assertTrue(message.contains("is inside that of the WAL"), message);
     }
 
     @Test
-    void withoutDataNothingIsPlanned() throws Exception {
-        directory(Optional.empty()).moveAside(planned(Optional.empty()));
+    void plan_noData_isEmpty() throws Exception {
+        directory(Optional.empty()).moveAside(createPlan(Optional.empty()));
 
         assertEquals(List.of(), directory(Optional.of(wal)).plan(MEMBER, NOW.plusSeconds(1)));
 
         data = root.resolve("never");
-        assertEquals(List.of(), planned(Optional.empty()));
+        assertEquals(List.of(), createPlan(Optional.empty()));
     }
 
     @Test
-    void crashAtAnyMomentIsResumed() throws Exception {
+    void moveAside_crashAfterAnyRename_resumes() throws Exception {
         write(wal.resolve("0-0.wal"), "log");
-        List<Rename> plan = planned(Optional.of(wal));
+        List<Rename> plan = createPlan(Optional.of(wal));
         Map<String, String> expected = Map.of(
                 "etcd/default/member" + SUFFIX + "/snap/db",
                 "database",
@@ -181,7 +181,7 @@ class DataDirectoryTest {
             for (Rename rename : plan.subList(0, done)) {
                 Files.move(rename.from(), rename.to());
             }
-            assertEquals(plan, planned(Optional.of(wal)), "after " + done + " renames");
+            assertEquals(plan, createPlan(Optional.of(wal)), "after " + done + " renames");
 
             directory(Optional.of(wal)).moveAside(plan);
 
@@ -194,30 +194,30 @@ class DataDirectoryTest {
 
     /** Otherwise a second move would leave one of the two unnoticed. */
     @Test
-    void newDataInTheOldPlaceIsLeftAlone() throws Exception {
-        List<Rename> plan = planned(Optional.empty());
+    void moveAside_newDataAtOriginalPath_throws() throws Exception {
+        List<Rename> plan = createPlan(Optional.empty());
         directory(Optional.empty()).moveAside(plan);
         write(data.resolve("member/snap/db"), "another");
         Map<String, String> before = files();
 
-        IOException refused = assertThrows(
+        IOException e = assertThrows(
                 IOException.class, () -> directory(Optional.empty()).moveAside(plan));
 
-        assertTrue(String.valueOf(refused.getMessage()).contains("somebody has started etcd since then"));
+        assertTrue(String.valueOf(e.getMessage()).contains("somebody has started etcd since then"));
         assertEquals(before, files());
     }
 
     @Test
-    void sizeIsThatOfTheDataOnly() throws Exception {
+    void sizeInBytes_excludesDataMovedAside() throws Exception {
         write(wal.resolve("0-0.wal"), "log");
         write(data.resolve("member.removed-1-20200101T000000Z/snap/db"), "of long ago");
 
-        assertEquals(8, directory(Optional.empty()).bytes());
-        assertEquals(11, directory(Optional.of(wal)).bytes());
+        assertEquals(8, directory(Optional.empty()).sizeInBytes());
+        assertEquals(11, directory(Optional.of(wal)).sizeInBytes());
     }
 
     @Test
-    void usableSpaceIsThatOfTheDisk() throws Exception {
+    void usableSpace_returnsFileSystemSpace() throws Exception {
         long space = directory(Optional.empty()).usableSpace();
 
         assertTrue(space > 0 && space <= Files.getFileStore(root).getTotalSpace());
@@ -226,33 +226,33 @@ class DataDirectoryTest {
     }
 
     @Test
-    void parentThatBelongsToEtcdIsWritable() throws Exception {
+    void writablePaths_parentOwnedByEtcd_returnsParent() throws Exception {
         String user = Files.getOwner(root).getName();
         // For root no parent directory would be writable.
         String etcdUser = user.equals("root") ? "nobody" : user;
-        Path parent = AtomicFile.directoryOf(data);
+        Path parent = AtomicFile.requireParent(data);
         if (user.equals("root")) {
             Files.setOwner(
                     parent,
                     parent.getFileSystem().getUserPrincipalLookupService().lookupPrincipalByName(etcdUser));
         }
 
-        assertEquals(List.of(parent), directory(Optional.empty()).pathsToWrite(etcdUser));
+        assertEquals(List.of(parent), directory(Optional.empty()).writablePaths(etcdUser));
         assertEquals(
                 List.of(parent),
-                directory(Optional.of(data.resolveSibling("wal"))).pathsToWrite(etcdUser));
+                directory(Optional.of(data.resolveSibling("wal"))).writablePaths(etcdUser));
     }
 
     @Test
-    void inOtherParentsOnlyTheDataDirectoryIsWritable() throws Exception {
-        assertEquals(List.of(data), directory(Optional.empty()).pathsToWrite("root"));
-        assertEquals(List.of(data), directory(Optional.of(wal)).pathsToWrite("root"));
-        assertEquals(List.of(data), directory(Optional.empty()).pathsToWrite("nobody-else"));
+    void writablePaths_parentOwnedByOtherUser_returnsDataDirectory() throws Exception {
+        assertEquals(List.of(data), directory(Optional.empty()).writablePaths("root"));
+        assertEquals(List.of(data), directory(Optional.of(wal)).writablePaths("root"));
+        assertEquals(List.of(data), directory(Optional.empty()).writablePaths("nobody-else"));
         Path disk = root.resolve("disk");
         Files.move(data, disk);
         Files.createSymbolicLink(data, disk);
-        assertEquals(List.of(disk), directory(Optional.empty()).pathsToWrite("root"));
+        assertEquals(List.of(disk), directory(Optional.empty()).writablePaths("root"));
         Files.delete(data);
-        assertEquals(List.of(), directory(Optional.empty()).pathsToWrite("root"));
+        assertEquals(List.of(), directory(Optional.empty()).writablePaths("root"));
     }
 }

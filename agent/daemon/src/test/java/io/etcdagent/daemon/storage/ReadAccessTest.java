@@ -15,16 +15,16 @@ class ReadAccessTest {
     private Path directory;
 
     @Test
-    void refusalNamesUserFileOwnerModeAndTheCommandsThatHelp() throws Exception {
+    void describeDenial_includesUserOwnerModeAndRemedy() throws Exception {
         Path file = Files.createFile(directory.resolve("key.pem"));
         Files.setPosixFilePermissions(file, PosixFilePermissions.fromString("rw-------"));
-        PosixFileAttributes of = Files.readAttributes(file, PosixFileAttributes.class);
+        PosixFileAttributes attributes = Files.readAttributes(file, PosixFileAttributes.class);
 
         assertEquals(
                 "the agent's user etcd may not read it (it belongs to "
-                        + of.owner().getName() + ":"
-                        + of.group().getName() + ", mode rw-------); grant it with: chgrp etcd " + file
+                        + attributes.owner().getName() + ":"
+                        + attributes.group().getName() + ", mode rw-------); grant it with: chgrp etcd " + file
                         + " && chmod g+r " + file + ", or: setfacl -m u:etcd:r " + file,
-                ReadAccess.refused(file, "etcd"));
+                ReadAccess.describeDenial(file, "etcd"));
     }
 }

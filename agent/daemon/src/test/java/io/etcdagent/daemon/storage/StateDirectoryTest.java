@@ -18,56 +18,56 @@ class StateDirectoryTest {
     Path directory;
 
     @Test
-    void directoryIsCreatedWithItsParents() throws IOException {
-        Path deep = directory.resolve("a/b/state");
+    void lock_missingDirectory_createsItWithParents() throws IOException {
+        Path nested = directory.resolve("a/b/state");
 
-        try (StateDirectory taken = StateDirectory.take(deep)) {
-            assertTrue(Files.isDirectory(deep));
+        try (StateDirectory locked = StateDirectory.lock(nested)) {
+            assertTrue(Files.isDirectory(nested));
             assertEquals(
-                    deep.resolve("operation.json"), taken.file("operation.json").path());
+                    nested.resolve("operation.json"),
+                    locked.file("operation.json").path());
         }
     }
 
     @Test
-    void secondAgentIsRefusedWithAMessage() throws IOException {
-        try (StateDirectory first = StateDirectory.take(directory)) {
-            IOException refusal =
-                    assertThrows(IOException.class, () -> StateDirectory.take(directory.resolve("../" + name())));
+    void lock_alreadyLocked_throws() throws IOException {
+        try (StateDirectory first = StateDirectory.lock(directory)) {
+            IOException e =
+                    assertThrows(IOException.class, () -> StateDirectory.lock(directory.resolve("../" + name())));
 
-            assertEquals("another etcd-agent is already running on " + first.path(), refusal.getMessage());
+            assertEquals("another etcd-agent is already running on " + first.path(), e.getMessage());
         }
     }
 
     @Test
-    void anotherProcessHoldsItUntilItEndsHoweverItEnds() throws Exception {
+    void lock_heldByOtherProcess_isReleasedWhenProcessIsKilled() throws Exception {
         Process holder = new ProcessBuilder(
                         Path.of(System.getProperty("java.home"), "bin", "java").toString(),
                         "-cp",
                         System.getProperty("java.class.path"),
-                        Holder.class.getName(),
+                        LockHolder.class.getName(),
                         directory.toString())
                 .redirectError(ProcessBuilder.Redirect.INHERIT)
                 .start();
         try {
             assertEquals("taken", holder.inputReader(StandardCharsets.UTF_8).readLine());
-            assertThrows(IOException.class, () -> StateDirectory.take(directory));
+            assertThrows(IOException.class, () -> StateDirectory.lock(directory));
         } finally {
             holder.destroyForcibly();
             assertTrue(holder.waitFor(30, TimeUnit.SECONDS));
         }
 
-        StateDirectory.take(directory).close();
+        StateDirectory.lock(directory).close();
     }
 
     @Test
-    void directoryThatCannotBeCreatedIsReported() throws IOException {
+    void lock_uncreatableDirectory_throws() throws IOException {
         Path file = Files.createFile(directory.resolve("file"));
 
-        IOException refusal = assertThrows(IOException.class, () -> StateDirectory.take(file.resolve("state")));
+        IOException e = assertThrows(IOException.class, () -> StateDirectory.lock(file.resolve("state")));
 
         assertTrue(
-                String.valueOf(refusal.getMessage()).startsWith("cannot make the state directory " + file),
-                refusal.getMessage());
+                String.valueOf(e.getMessage()).startsWith("cannot make the state directory " + file), e.getMessage());
     }
 
     private String name() {
@@ -75,14 +75,14 @@ class StateDirectoryTest {
     }
 
     /** Takes the directory, and keeps it until the process is killed or its input ends. */
-    static final class Holder {
-        private Holder() {}
+    static final class LockHolder {
+        private LockHolder() {}
 
         public static void main(String[] arguments) throws IOException {
-            try (StateDirectory taken = StateDirectory.take(Path.of(arguments[0]))) {
+            try (StateDirectory locked = StateDirectory.lock(Path.of(arguments[0]))) {
                 System.out.println("taken");
                 while (System.in.read() >= 0) {
-                    taken.path();
+                    locked.path();
                 }
             }
         }

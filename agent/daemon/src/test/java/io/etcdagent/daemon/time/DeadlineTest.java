@@ -14,40 +14,40 @@ class DeadlineTest {
     private long now;
 
     @Test
-    void itPassesWhenItsTimeHasGoneAndNotBefore() {
+    void isExpired_turnsTrueExactlyAtDeadline() {
         Deadline deadline = Deadline.after(MINUTE, () -> now);
         assertEquals(MINUTE, deadline.remaining());
 
         now += MINUTE.toNanos() - 1;
-        assertFalse(deadline.passed());
+        assertFalse(deadline.isExpired());
         now++;
-        assertTrue(deadline.passed());
+        assertTrue(deadline.isExpired());
         now += MINUTE.toNanos();
         assertEquals(MINUTE.negated(), deadline.remaining());
     }
 
     @Test
-    void aCallGetsWhatIsLeftNeverMoreThanItsLimitNeverLessThanNothing() {
+    void remainingAtMost_isClampedBetweenZeroAndLimit() {
         Deadline deadline = Deadline.after(MINUTE, () -> now);
-        assertEquals(Duration.ofSeconds(5), deadline.atMost(Duration.ofSeconds(5)));
+        assertEquals(Duration.ofSeconds(5), deadline.remainingAtMost(Duration.ofSeconds(5)));
 
         now += Duration.ofSeconds(57).toNanos();
-        assertEquals(Duration.ofSeconds(3), deadline.atMost(Duration.ofSeconds(5)));
+        assertEquals(Duration.ofSeconds(3), deadline.remainingAtMost(Duration.ofSeconds(5)));
 
         now += Duration.ofSeconds(57).toNanos();
-        assertEquals(Duration.ZERO, deadline.atMost(Duration.ofSeconds(5)));
+        assertEquals(Duration.ZERO, deadline.remainingAtMost(Duration.ofSeconds(5)));
     }
 
     /** The monotonic clock has an arbitrary origin, so its value may overflow (System.nanoTime). */
     @Test
-    void overflowOfTheClockChangesNothing() {
+    void isExpired_clockOverflow_isUnaffected() {
         now = Long.MAX_VALUE - 1;
         Deadline deadline = Deadline.after(MINUTE, () -> now);
-        assertFalse(deadline.passed());
+        assertFalse(deadline.isExpired());
         assertEquals(MINUTE, deadline.remaining());
 
         now += MINUTE.toNanos();
         assertTrue(now < 0);
-        assertTrue(deadline.passed());
+        assertTrue(deadline.isExpired());
     }
 }

@@ -166,13 +166,13 @@ final class DetachedProcesses {
         for (List<Found> left = left(known); !left.isEmpty(); left = left(known)) {
             String who = what + " (process "
                     + String.join(", ", left.stream().map(Found::id).toList()) + ")";
-            if (end.passed()) {
+            if (end.isExpired()) {
                 throw new UnitException(who + " is still running " + deadline.toSeconds()
                         + " s after it was told to stop, in spite of SIGKILL. Either this user may not signal it, or"
                         + " it is waiting for a disk that does not respond: 'ps -o pid,user,stat,wchan:30,cmd -p "
                         + left.get(0).pid() + "' shows which");
             }
-            boolean kill = patience.passed();
+            boolean kill = patience.isExpired();
             if (kill) {
                 log.warn("{} did not exit in time after SIGTERM; sending SIGKILL", who);
             }
@@ -188,7 +188,7 @@ final class DetachedProcesses {
             }
             try {
                 for (Found process : left) {
-                    while (process.runs() && !(kill ? end : patience).passed()) {
+                    while (process.runs() && !(kill ? end : patience).isExpired()) {
                         Thread.sleep(CHECK_EVERY_MILLIS);
                     }
                 }

@@ -33,7 +33,7 @@ public final class DirectBetweenSteps implements Hooks {
     public DirectBetweenSteps(Path directory, Path stateDirectory) throws UnitException {
         try {
             Path state = Files.createDirectories(stateDirectory).toRealPath();
-            int agent = ReadAccess.ownUid();
+            int agent = ReadAccess.effectiveUid();
             this.files = new HookDirectory(directory.toAbsolutePath(), agent == 0 ? Set.of(0) : Set.of(0, agent));
             this.processes = new DetachedProcesses("the step", "STEP_BY_ETCD_AGENT_IN", state);
             this.output = state.resolve("between.output");

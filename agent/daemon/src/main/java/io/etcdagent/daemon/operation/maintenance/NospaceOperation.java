@@ -124,7 +124,7 @@ final class NospaceOperation extends Operation {
 
     private Optional<List<String>> lockQueue() {
         try {
-            return Optional.of(deps.lock().queue().places().stream()
+            return Optional.of(deps.lock().queue().entries().stream()
                     .map(deps.lock()::describe)
                     .toList());
         } catch (CoordinationException e) {
@@ -352,7 +352,7 @@ final class NospaceOperation extends Operation {
     private void awaitCompacted(EtcdConnection member) throws EtcdException, InterruptedException {
         Deadline deadline = deps.time().after(COMPACT_TIMEOUT);
         long last = -1;
-        while (!deadline.passed()) {
+        while (!deadline.isExpired()) {
             long inUse = member.status(CALL_TIMEOUT).dbSizeInUse();
             if (inUse == last) {
                 return;
@@ -371,7 +371,7 @@ final class NospaceOperation extends Operation {
             if (closed.isEmpty()) {
                 return;
             }
-            if (deadline.passed()) {
+            if (deadline.isExpired()) {
                 throw OperationAbortedException.incomplete((problem.isEmpty() ? "" : problem + "; ") + label
                         + " was told to defragment, but not all members are healthy after "
                         + deps.verifyTimeout().toSeconds() + " s: " + Gate.summary(closed)

@@ -74,7 +74,7 @@ public class MemberData {
             long snapshotFree = Files.getFileStore(state).getUsableSpace();
             long dataFree = directory.get().usableSpace();
             // Volumes of one pool are different devices and still share their free space.
-            boolean shared = directory.get().sharesSpaceWith(state) || snapshotFree == dataFree;
+            boolean shared = directory.get().isOnSameDevice(state) || snapshotFree == dataFree;
             // A quarter more, because the others keep growing meanwhile.
             long needed = others + others / 4 + MARGIN_BYTES + (shared ? others : 0);
             return new DataState.Movable(
@@ -120,7 +120,7 @@ public class MemberData {
     /** The current size of the data in bytes, as far as it can be read. It grows while a new member copies its data. */
     public long bytes() {
         try {
-            return directory.isPresent() ? directory.get().bytes() : 0;
+            return directory.isPresent() ? directory.get().sizeInBytes() : 0;
         } catch (IOException | UncheckedIOException e) {
             // Files may disappear while they are counted; the next count is soon.
             log.debug("the size of the data could not be read", e);

@@ -332,11 +332,11 @@ final class MemberReplacement {
             if (look.progressed()) {
                 deadline = patience();
             }
-            if (deadline.passed()) {
+            if (deadline.isExpired()) {
                 throw new Unfinished(run.node().label() + " has made no progress for "
                         + deps.verifyTimeout().toSeconds() + " s: " + look.words() + lastLogLine());
             }
-            if (sayAgain.passed()) {
+            if (sayAgain.isExpired()) {
                 run.say(look.words());
                 sayAgain = deps.time().after(SAY_AGAIN);
             }
@@ -438,14 +438,14 @@ final class MemberReplacement {
             CompletableFuture<Outcome> compared = new CompletableFuture<>();
             run.call("compare", () -> compared.complete(DataComparison.of(member, cluster, deps.connections())));
             Outcome outcome = compared.join();
-            if (!(outcome instanceof Outcome.Unknown unknown) || deadline.passed()) {
+            if (!(outcome instanceof Outcome.Unknown unknown) || deadline.isExpired()) {
                 return outcome;
             }
             run.say("trying again: " + unknown.why());
             Deadline next = deps.time().after(Duration.ofNanos(deps.time().nanos() - begun));
             do {
                 pause();
-            } while (!next.passed());
+            } while (!next.isExpired());
         }
     }
 
@@ -481,7 +481,7 @@ final class MemberReplacement {
                 return;
             } catch (EtcdException e) {
                 run.say("trying again: " + e.getMessage());
-                if (deadline.passed()) {
+                if (deadline.isExpired()) {
                     throw new Unfinished("timed out after "
                             + deps.verifyTimeout().toSeconds() + " s of waiting until " + what + ": " + e.getMessage());
                 }
@@ -499,7 +499,7 @@ final class MemberReplacement {
             if (configured.isPresent() && cluster.members().isPresent() && !cluster.isListStale()) {
                 return new ReplacementContext(configured.get(), cluster);
             }
-            if (deadline.passed()) {
+            if (deadline.isExpired()) {
                 throw new Unfinished("the other members return no member list that a quorum confirms");
             }
             pause();

@@ -352,7 +352,7 @@ final class RebuildOperation extends Operation {
                 clusters.moveTo(members);
                 return;
             } catch (EtcdException e) {
-                if (deadline.passed()) {
+                if (deadline.isExpired()) {
                     throw new IOException("etcd does not serve: " + e.getMessage(), e);
                 }
             }
@@ -365,7 +365,7 @@ final class RebuildOperation extends Operation {
      * it.
      */
     private void removeOldRecord() throws CoordinationException {
-        Optional<DisruptionRecord.Standing> old = deps.record()
+        Optional<DisruptionRecord.StoredDisruption> old = deps.record()
                 .read()
                 .filter(standing -> !standing.disruption()
                         .clusterId()

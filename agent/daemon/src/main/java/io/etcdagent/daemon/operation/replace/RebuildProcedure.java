@@ -87,7 +87,7 @@ public final class RebuildProcedure extends ReplacementProcedure {
     }
 
     @Override
-    Optional<DisruptionRecord.Standing> readDisruption() {
+    Optional<DisruptionRecord.StoredDisruption> readDisruption() {
         // A rebuild writes no record, and has no quorum to read one.
         return Optional.empty();
     }

@@ -88,7 +88,7 @@ public final class RecoverProcedure extends ReplacementProcedure {
     }
 
     @Override
-    Optional<DisruptionRecord.Standing> readDisruption() throws CoordinationException {
+    Optional<DisruptionRecord.StoredDisruption> readDisruption() throws CoordinationException {
         return deps.record().read();
     }
 
@@ -132,7 +132,7 @@ public final class RecoverProcedure extends ReplacementProcedure {
     }
 
     private boolean ownsDisruption(JournalEntry checkpoint) throws CoordinationException {
-        Optional<DisruptionRecord.Standing> stored = readDisruption();
+        Optional<DisruptionRecord.StoredDisruption> stored = readDisruption();
         return stored.isPresent() && stored.get().disruption().operation().equals(checkpoint.operation());
     }
 }

@@ -54,11 +54,11 @@ abstract class ReplacementProcedure implements ResumableProcedure {
     }
 
     /** Returns the disruption record that {@link #cleanUp} removes if it belongs to the operation. */
-    abstract Optional<DisruptionRecord.Standing> readDisruption() throws CoordinationException;
+    abstract Optional<DisruptionRecord.StoredDisruption> readDisruption() throws CoordinationException;
 
     @Override
     public void cleanUp(JournalEntry checkpoint) throws CoordinationException, JournalException {
-        Optional<DisruptionRecord.Standing> stored = readDisruption();
+        Optional<DisruptionRecord.StoredDisruption> stored = readDisruption();
         restoredData.drop();
         if (checkpoint.phase().compareTo(Phase.ARM_TIMER) >= 0) {
             try {

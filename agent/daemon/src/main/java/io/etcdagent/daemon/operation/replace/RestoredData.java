@@ -345,7 +345,7 @@ public final class RestoredData {
     /** Marks the new data as complete. */
     void writeManifest(Manifest manifest) throws IOException {
         manifestFile().write(VersionedJson.write(manifest));
-        AtomicFile.syncDirectoryOf(directory().resolve(MADE));
+        AtomicFile.syncParent(directory().resolve(MADE));
     }
 
     /** Empty if no complete data was made, or if it was dropped. */
@@ -422,7 +422,7 @@ public final class RestoredData {
         for (Map.Entry<Path, Path> each : places.entrySet()) {
             if (Files.exists(each.getKey())) {
                 Files.move(each.getKey(), each.getValue(), StandardCopyOption.ATOMIC_MOVE);
-                AtomicFile.syncDirectoryOf(each.getValue());
+                AtomicFile.syncParent(each.getValue());
             }
         }
     }

@@ -46,7 +46,7 @@ class MemberDataTest {
         assertTrue(movable.free() > 0);
         assertTrue(movable.snapshotFree() > 0);
         // Other processes write there, too, so the free space changes all the time.
-        assertTrue(known().sharesSpaceWith(directory));
+        assertTrue(known().isOnSameDevice(directory));
     }
 
     @Test

@@ -4,27 +4,27 @@ import java.time.Duration;
 import java.util.function.LongSupplier;
 
 /** Remembers when a thread last made progress, so that another thread can see whether it is stuck. */
-public final class Pulse {
+public final class Heartbeat {
 
     private final LongSupplier nanoClock;
-    private volatile long lastBeat;
+    private volatile long lastProgressNanos;
 
     /**
      * Counts as the first beat.
      *
      * @param nanoClock {@link System#nanoTime}
      */
-    public Pulse(LongSupplier nanoClock) {
+    public Heartbeat(LongSupplier nanoClock) {
         this.nanoClock = nanoClock;
-        this.lastBeat = nanoClock.getAsLong();
+        this.lastProgressNanos = nanoClock.getAsLong();
     }
 
-    public void beat() {
-        lastBeat = nanoClock.getAsLong();
+    public void recordProgress() {
+        lastProgressNanos = nanoClock.getAsLong();
     }
 
     /** The time since the last beat. */
-    public Duration silence() {
-        return Duration.ofNanos(Math.max(0, nanoClock.getAsLong() - lastBeat));
+    public Duration timeSinceProgress() {
+        return Duration.ofNanos(Math.max(0, nanoClock.getAsLong() - lastProgressNanos));
     }
 }

@@ -15,15 +15,15 @@ import java.time.Duration;
 import java.util.List;
 
 /** A real cluster as one agent's coordination sees it, with separate keys for each test. */
-final class Cluster implements AutoCloseable {
+final class CoordinationFixture implements AutoCloseable {
 
-    static final Duration CALL = Duration.ofSeconds(30);
+    static final Duration CALL_TIMEOUT = Duration.ofSeconds(30);
 
     private final LocalCluster members;
     private final TestConnections connections = TestConnections.plain();
     private final Keys keys;
 
-    Cluster(LocalCluster members, String prefix) {
+    CoordinationFixture(LocalCluster members, String prefix) {
         this.members = members;
         this.keys = new Keys(prefix);
     }
@@ -37,10 +37,10 @@ final class Cluster implements AutoCloseable {
     }
 
     EtcdFailover etcd() {
-        return through(members.endpoints());
+        return etcd(members.endpoints());
     }
 
-    EtcdFailover through(List<URI> endpoints) {
+    EtcdFailover etcd(List<URI> endpoints) {
         return new EtcdFailover(
                 () -> endpoints.stream().<EtcdConnection>map(connections::to).toList(),
                 Duration.ofSeconds(10),
@@ -48,16 +48,16 @@ final class Cluster implements AutoCloseable {
     }
 
     /** A lock whose waiting claims read the queue without pauses. */
-    RestartLock lock(Duration timeToLive) {
-        return lock(timeToLive, new QuickTime(System::nanoTime, pause -> {}));
+    RestartLock lock(Duration leaseTtl) {
+        return lock(leaseTtl, new QuickTime(System::nanoTime, pause -> {}));
     }
 
-    RestartLock lock(Duration timeToLive, Time time) {
-        return new RestartLock(etcd(), keys, time, timeToLive, CALL);
+    RestartLock lock(Duration leaseTtl, Time time) {
+        return new RestartLock(etcd(), keys, time, leaseTtl, CALL_TIMEOUT);
     }
 
     DisruptionRecord record() {
-        return new DisruptionRecord(etcd(), keys, CALL);
+        return new DisruptionRecord(etcd(), keys, CALL_TIMEOUT);
     }
 
     static Disruption claimant(String operation) {

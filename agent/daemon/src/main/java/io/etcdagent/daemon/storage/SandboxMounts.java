@@ -11,32 +11,32 @@ import java.util.stream.Stream;
  * service when it starts (systemd.exec(5)). Such a mount belongs to the old directory, so the agent cannot write to the
  * new one until it is restarted.
  */
-public final class OpenedDirectory {
+public final class SandboxMounts {
 
-    private final List<Path> opened;
+    private final List<Path> writablePaths;
 
-    private OpenedDirectory(List<Path> opened) {
-        this.opened = opened;
+    private SandboxMounts(List<Path> writablePaths) {
+        this.writablePaths = writablePaths;
     }
 
     /**
      * Remembers which directories are writable now. One that exists and is not writable now never was for this agent,
      * so it is never reported.
      */
-    public static OpenedDirectory now(Path dataDirectory) {
-        return new OpenedDirectory(Stream.of(AtomicFile.directoryOf(dataDirectory), dataDirectory)
-                .filter(path -> !Files.exists(path) || isOpened(path))
+    public static SandboxMounts capture(Path dataDirectory) {
+        return new SandboxMounts(Stream.of(AtomicFile.requireParent(dataDirectory), dataDirectory)
+                .filter(path -> !Files.exists(path) || isMounted(path))
                 .toList());
     }
 
     /** Whether the agent can no longer write to the data, but could after a restart. */
     public boolean wasReplaced() {
-        List<Path> there = opened.stream().filter(Files::exists).toList();
-        return !there.isEmpty() && there.stream().noneMatch(OpenedDirectory::isOpened);
+        List<Path> existing = writablePaths.stream().filter(Files::exists).toList();
+        return !existing.isEmpty() && existing.stream().noneMatch(SandboxMounts::isMounted);
     }
 
     /** Whether the directory is mounted for the agent. Also true if that is not known, so that nothing is reported. */
-    private static boolean isOpened(Path path) {
+    private static boolean isMounted(Path path) {
         try {
             return DataDirectory.isMountPoint(path.toRealPath(), DataDirectory.MOUNTS);
         } catch (IOException e) {
