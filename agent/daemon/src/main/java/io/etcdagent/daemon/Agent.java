@@ -48,12 +48,12 @@ import io.etcdagent.daemon.http.UnixListener;
 import io.etcdagent.daemon.metrics.AgentMetrics;
 import io.etcdagent.daemon.metrics.EventCounters;
 import io.etcdagent.daemon.operation.Dependencies;
-import io.etcdagent.daemon.operation.Journal;
+import io.etcdagent.daemon.operation.DisruptionUnlocker;
 import io.etcdagent.daemon.operation.LocalNode;
 import io.etcdagent.daemon.operation.OperationHistory;
+import io.etcdagent.daemon.operation.OperationStore;
 import io.etcdagent.daemon.operation.Operations;
 import io.etcdagent.daemon.operation.Procedures;
-import io.etcdagent.daemon.operation.Unlock;
 import io.etcdagent.daemon.operation.maintenance.DefragmentProcedure;
 import io.etcdagent.daemon.operation.maintenance.NospaceProcedure;
 import io.etcdagent.daemon.operation.maintenance.StorageLimits;
@@ -115,7 +115,7 @@ final class Agent implements AutoCloseable {
     private final Time time;
     private final StateDirectory state;
     private final EtcdUnit unit;
-    private final Journal journal;
+    private final OperationStore journal;
     private final NodeIdentity identity;
     private final Threads threads;
     private final Optional<CurrentTls> tls;
@@ -238,7 +238,8 @@ final class Agent implements AutoCloseable {
         // What stops and starts this node's member.
         Preflight hostPreflight = platform.preflight(config, HostPreflight.SANDBOXED);
         Supplier<PreflightReport> preflight = () -> hostPreflight.check(cluster());
-        preflightMonitor = new PreflightMonitor(() -> journal.excuse(preflight.get()), this::cluster, time);
+        preflightMonitor =
+                new PreflightMonitor(() -> journal.withoutExpectedFindings(preflight.get()), this::cluster, time);
         Diagnostics diagnostics = new Diagnostics(
                 identity,
                 unit,
@@ -264,7 +265,8 @@ final class Agent implements AutoCloseable {
                 config.verifyTime(),
                 config.stepTime(),
                 time);
-        Supplier<Optional<LocalNode>> configuredNode = () -> LocalNode.of(configured(), cluster(), identity.host());
+        Supplier<Optional<LocalNode>> configuredNode =
+                () -> LocalNode.fromConfiguration(configured(), cluster(), identity.host());
         MemberData memberData = new MemberData(dataDirectory(), directory, time);
         RestoredData restoredData =
                 new RestoredData(config.member(), config.backups().directory(), platform.etcdPrograms());
@@ -332,7 +334,7 @@ final class Agent implements AutoCloseable {
                 otherClusters,
                 dependencies.gates(),
                 this::localNode,
-                () -> NextStartDiagnosis.merge(diagnostics.get(), journal.excuse(preflight.get())),
+                () -> NextStartDiagnosis.merge(diagnostics.get(), journal.withoutExpectedFindings(preflight.get())),
                 this::remarks);
         metrics = new AgentMetrics(
                 version,
@@ -352,7 +354,7 @@ final class Agent implements AutoCloseable {
                 new LockApi(
                         lock,
                         record,
-                        new Unlock(dependencies, operations),
+                        new DisruptionUnlocker(dependencies, operations),
                         registry,
                         cluster,
                         () -> cluster().members()),
@@ -381,7 +383,7 @@ final class Agent implements AutoCloseable {
         SystemdNotifier.Environment systemd = platform.supervisor();
         Map<String, Supplier<Duration>> silences = Map.of(
                 "health", () -> health.timeSinceProgress().minus(config.healthInterval()),
-                "operation", operations::silence,
+                "operation", operations::timeSinceProgress,
                 "rollout", rollouts::silence,
                 "registry", registry::timeSinceProgress);
         return systemd.socket()
@@ -421,7 +423,7 @@ final class Agent implements AutoCloseable {
 
     /** This node's identity; empty until its member has answered once. */
     private Optional<LocalNode> localNode() {
-        return LocalNode.answering(configured(), cluster(), identity.host());
+        return LocalNode.fromRespondingMember(configured(), cluster(), identity.host());
     }
 
     /**

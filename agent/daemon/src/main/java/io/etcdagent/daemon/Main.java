@@ -7,7 +7,7 @@ import io.etcdagent.daemon.config.Setting;
 import io.etcdagent.daemon.config.SettingValues;
 import io.etcdagent.daemon.discovery.ConfigWarnings.ConfigProblem;
 import io.etcdagent.daemon.discovery.LocalMember;
-import io.etcdagent.daemon.operation.Journal;
+import io.etcdagent.daemon.operation.OperationStore;
 import io.etcdagent.daemon.preflight.PreflightFinding;
 import io.etcdagent.daemon.preflight.PreflightReport;
 import io.etcdagent.daemon.storage.AtomicFile;
@@ -162,9 +162,9 @@ public final class Main {
         if (report.isEmpty() || report.get().config().isEmpty()) {
             return USAGE;
         }
-        Journal journal = Journal.in(
-                new AtomicFile(report.get().config().get().stateDirectory().resolve(Journal.FILE_NAME)));
-        List<PreflightFinding> harmful = journal.excuse(preflight(report.get())).findings().stream()
+        OperationStore journal = OperationStore.of(
+                new AtomicFile(report.get().config().get().stateDirectory().resolve(OperationStore.FILE_NAME)));
+        List<PreflightFinding> harmful = journal.withoutExpectedFindings(preflight(report.get())).findings().stream()
                 .filter(finding -> finding.severity() == PreflightFinding.Severity.HARMFUL)
                 .toList();
         harmful.forEach(

@@ -6,7 +6,7 @@ import io.etcdagent.daemon.cluster.UnitHistory;
 import io.etcdagent.daemon.config.AgentConfig;
 import io.etcdagent.daemon.discovery.EtcdDiscovery;
 import io.etcdagent.daemon.etcd.TlsFiles;
-import io.etcdagent.daemon.operation.Journal;
+import io.etcdagent.daemon.operation.OperationStore;
 import io.etcdagent.daemon.preflight.HostPreflight;
 import io.etcdagent.daemon.preflight.Preflight;
 import io.etcdagent.daemon.rollout.Rollouts;
@@ -80,7 +80,7 @@ class Platform {
     }
 
     /** Called once at startup, before the first health check. Does nothing here, because systemd starts etcd at boot. */
-    void initializeUnit(EtcdUnit unit, Journal journal, UnitHistory history) throws UnitException {}
+    void initializeUnit(EtcdUnit unit, OperationStore journal, UnitHistory history) throws UnitException {}
 
     /** Returns the hooks that can run while etcd is stopped. */
     Hooks between(AgentConfig config, StateDirectory state) throws UnitException {
@@ -100,8 +100,8 @@ class Platform {
     }
 
     /** The journal of this node's operations. */
-    Journal journal(StateDirectory state) {
-        return Journal.in(state.file(Journal.FILE_NAME));
+    OperationStore journal(StateDirectory state) {
+        return OperationStore.of(state.file(OperationStore.FILE_NAME));
     }
 
     /** How systemd expects this process to report to it. */

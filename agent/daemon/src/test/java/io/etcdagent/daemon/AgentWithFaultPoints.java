@@ -1,9 +1,9 @@
 package io.etcdagent.daemon;
 
 import io.etcdagent.daemon.config.AgentConfig;
-import io.etcdagent.daemon.operation.Journal;
-import io.etcdagent.daemon.operation.JournalEntry;
-import io.etcdagent.daemon.operation.JournalException;
+import io.etcdagent.daemon.operation.OperationCheckpoint;
+import io.etcdagent.daemon.operation.OperationStore;
+import io.etcdagent.daemon.operation.OperationStoreException;
 import io.etcdagent.daemon.storage.StateDirectory;
 import io.etcdagent.daemon.testing.TestTime;
 import io.etcdagent.daemon.time.Time;
@@ -76,7 +76,7 @@ public final class AgentWithFaultPoints {
         }
 
         @Override
-        Journal journal(StateDirectory state) {
+        OperationStore journal(StateDirectory state) {
             return new HeldJournal(super.journal(state), points);
         }
 
@@ -98,15 +98,15 @@ public final class AgentWithFaultPoints {
     }
 
     /** The fault points {@code PHASE.before} and {@code PHASE.after}, around the journal entry for the phase. */
-    private record HeldJournal(Journal real, FaultPoints points) implements Journal {
+    private record HeldJournal(OperationStore real, FaultPoints points) implements OperationStore {
 
         @Override
-        public Optional<JournalEntry> read() throws JournalException {
+        public Optional<OperationCheckpoint> read() throws OperationStoreException {
             return real.read();
         }
 
         @Override
-        public void write(JournalEntry entry) throws JournalException {
+        public void write(OperationCheckpoint entry) throws OperationStoreException {
             points.reach(entry.phase().wireName() + ".before");
             real.write(entry);
             points.reach(entry.phase().wireName() + ".after");

@@ -7,9 +7,9 @@ import io.etcdagent.daemon.config.Setting;
 import io.etcdagent.daemon.discovery.ChildProcessDiscovery;
 import io.etcdagent.daemon.discovery.EtcdDiscovery;
 import io.etcdagent.daemon.etcd.TlsFiles;
-import io.etcdagent.daemon.operation.Journal;
-import io.etcdagent.daemon.operation.JournalEntry;
-import io.etcdagent.daemon.operation.JournalException;
+import io.etcdagent.daemon.operation.OperationCheckpoint;
+import io.etcdagent.daemon.operation.OperationStore;
+import io.etcdagent.daemon.operation.OperationStoreException;
 import io.etcdagent.daemon.preflight.HostPreflight;
 import io.etcdagent.daemon.preflight.Preflight;
 import io.etcdagent.daemon.storage.StateDirectory;
@@ -88,7 +88,7 @@ class ChildProcessPlatform extends Platform {
 
     /** Starts etcd if it is down, as systemd would at boot. */
     @Override
-    void initializeUnit(EtcdUnit unit, Journal journal, UnitHistory history) throws UnitException {
+    void initializeUnit(EtcdUnit unit, OperationStore journal, UnitHistory history) throws UnitException {
         if (!canStartEtcd(journal)) {
             return;
         }
@@ -106,10 +106,10 @@ class ChildProcessPlatform extends Platform {
     }
 
     /** After an unfinished operation, only crash recovery may decide whether etcd is started. */
-    private static boolean canStartEtcd(Journal journal) {
+    private static boolean canStartEtcd(OperationStore journal) {
         try {
-            return journal.read().flatMap(JournalEntry::unfinished).isEmpty();
-        } catch (JournalException e) {
+            return journal.read().flatMap(OperationCheckpoint::findUnfinished).isEmpty();
+        } catch (OperationStoreException e) {
             log.error("Not starting etcd: {}", e.getMessage());
             return false;
         }

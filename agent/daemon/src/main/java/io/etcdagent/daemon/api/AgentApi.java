@@ -7,7 +7,7 @@ import io.etcdagent.daemon.http.ApiException;
 import io.etcdagent.daemon.http.Caller;
 import io.etcdagent.daemon.http.Response.Subscriber;
 import io.etcdagent.daemon.operation.IdempotencyKey;
-import io.etcdagent.daemon.operation.RequestRefused;
+import io.etcdagent.daemon.operation.RequestRefusedException;
 import io.etcdagent.protocol.AcceptedRollback;
 import io.etcdagent.protocol.AgentsView;
 import io.etcdagent.protocol.AlarmsView;
@@ -57,13 +57,13 @@ public record AgentApi(
     /** Declares that the cluster was restored on purpose. */
     @FunctionalInterface
     public interface RollbackAcceptor {
-        AcceptedRollback accept(String requestedBy, String reason, boolean force) throws RequestRefused;
+        AcceptedRollback accept(String requestedBy, String reason, boolean force) throws RequestRefusedException;
     }
 
     /** Starts a backup or a verification. */
     @FunctionalInterface
     public interface BackupStarter {
-        BackupsView start(BackupRequest request) throws RequestRefused;
+        BackupsView start(BackupRequest request) throws RequestRefusedException;
     }
 
     /** The health of this node and of the cluster. Works without a quorum. */

@@ -15,7 +15,7 @@ import io.etcdagent.daemon.http.Role;
 import io.etcdagent.daemon.http.Router.Endpoint;
 import io.etcdagent.daemon.http.Router.Method;
 import io.etcdagent.daemon.http.Router.Route;
-import io.etcdagent.daemon.operation.RequestRefused;
+import io.etcdagent.daemon.operation.RequestRefusedException;
 import io.etcdagent.protocol.AcceptRollbackRequest;
 import io.etcdagent.protocol.AcceptedRollback;
 import io.etcdagent.protocol.BackupRequest;
@@ -225,7 +225,7 @@ public final class AgentRoutes {
         BackupRequest body = RequestParser.backup(request);
         try {
             return document(202, agent.backupStarter().start(body));
-        } catch (RequestRefused e) {
+        } catch (RequestRefusedException e) {
             throw OperationsApi.toApiException(e);
         }
     }
@@ -235,7 +235,7 @@ public final class AgentRoutes {
         try {
             return agent.rollbackAcceptor()
                     .accept(request.caller().name(), RequestParser.normalizeReason(body.reason()), body.force());
-        } catch (RequestRefused e) {
+        } catch (RequestRefusedException e) {
             throw OperationsApi.toApiException(e);
         }
     }

@@ -16,8 +16,8 @@ import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.http.ApiException;
 import io.etcdagent.daemon.http.Caller;
 import io.etcdagent.daemon.http.ProblemType;
-import io.etcdagent.daemon.operation.RequestRefused;
-import io.etcdagent.daemon.operation.Unlock;
+import io.etcdagent.daemon.operation.DisruptionUnlocker;
+import io.etcdagent.daemon.operation.RequestRefusedException;
 import io.etcdagent.protocol.AgentsView;
 import io.etcdagent.protocol.AlarmsView;
 import io.etcdagent.protocol.AlarmsView.AlarmView;
@@ -40,7 +40,7 @@ public final class LockApi implements AgentApi.Locks {
 
     private final RestartLock lock;
     private final DisruptionRecord record;
-    private final Unlock unlock;
+    private final DisruptionUnlocker unlock;
     private final AgentRegistry registry;
     private final EtcdFailover etcd;
     private final Supplier<Optional<MemberList>> members;
@@ -49,7 +49,7 @@ public final class LockApi implements AgentApi.Locks {
     public LockApi(
             RestartLock lock,
             DisruptionRecord record,
-            Unlock unlock,
+            DisruptionUnlocker unlock,
             AgentRegistry registry,
             EtcdFailover etcd,
             Supplier<Optional<MemberList>> members) {
@@ -114,7 +114,7 @@ public final class LockApi implements AgentApi.Locks {
                     RequestParser.normalizeReason(request.reason()),
                     caller.name(),
                     request.force());
-        } catch (RequestRefused e) {
+        } catch (RequestRefusedException e) {
             throw ProblemType.CONFLICT.toException(e.words());
         } catch (CoordinationException e) {
             throw quorumUnavailable(e);

@@ -8,7 +8,7 @@ import io.etcdagent.daemon.operation.IdempotencyKey;
 import io.etcdagent.daemon.operation.OperationEvents;
 import io.etcdagent.daemon.operation.OperationResult;
 import io.etcdagent.daemon.operation.Operations;
-import io.etcdagent.daemon.operation.RequestRefused;
+import io.etcdagent.daemon.operation.RequestRefusedException;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationEvent;
@@ -48,12 +48,12 @@ public final class OperationsApi implements AgentApi.Operations {
     public OperationView start(OperationRequest request, Optional<IdempotencyKey> key, Caller caller)
             throws ApiException {
         try {
-            if (operations.under(key).isEmpty()) {
-                operations.refuseRegardlessOfGates(request);
+            if (operations.findByKey(key).isEmpty()) {
+                operations.checkAdmissible(request);
                 checkGates(request);
             }
             return operations.submit(request, caller.name(), Duration.ZERO, key);
-        } catch (RequestRefused e) {
+        } catch (RequestRefusedException e) {
             throw toApiException(e);
         }
     }
@@ -70,7 +70,7 @@ public final class OperationsApi implements AgentApi.Operations {
         }
         List<GateView> failedGates;
         try {
-            failedGates = CompletableFuture.supplyAsync(() -> operations.closedGates(request), gateExecutor)
+            failedGates = CompletableFuture.supplyAsync(() -> operations.failedGates(request), gateExecutor)
                     .completeOnTimeout(List.of(), GATE_CHECK_TIMEOUT.toMillis(), TimeUnit.MILLISECONDS)
                     .join();
         } catch (RejectedExecutionException e) {
@@ -85,7 +85,7 @@ public final class OperationsApi implements AgentApi.Operations {
                             request.kind() == OperationKind.RECOVER
                                     ? "etcd-agentctl recover --dry-run"
                                     : "etcd-agentctl gates");
-            throw toApiException(new RequestRefused(notice, failedGates));
+            throw toApiException(new RequestRefusedException(notice, failedGates));
         }
     }
 
@@ -102,7 +102,7 @@ public final class OperationsApi implements AgentApi.Operations {
     private OperationEvents events(String id) throws ApiException {
         try {
             return operations.events(id);
-        } catch (RequestRefused e) {
+        } catch (RequestRefusedException e) {
             throw toApiException(e);
         }
     }
@@ -115,12 +115,12 @@ public final class OperationsApi implements AgentApi.Operations {
             if (!operations.acknowledge(id)) {
                 operations.cancel(id);
             }
-        } catch (RequestRefused e) {
+        } catch (RequestRefusedException e) {
             throw toApiException(e);
         }
         OperationEvents events = events(id);
         CompletableFuture<Boolean> finished = new CompletableFuture<>();
-        Runnable unsubscribe = events.listen(event -> {
+        Runnable unsubscribe = events.subscribe(event -> {
             if (isFinished(event)) {
                 finished.complete(true);
             }
@@ -137,7 +137,7 @@ public final class OperationsApi implements AgentApi.Operations {
 
     @Override
     public Runnable followOperation(String id, Subscriber<? super OperationEvent> subscriber) throws ApiException {
-        return events(id).listen(event -> {
+        return events(id).subscribe(event -> {
             subscriber.onNext(event);
             if (isFinished(event)) {
                 subscriber.onComplete();
@@ -145,8 +145,8 @@ public final class OperationsApi implements AgentApi.Operations {
         });
     }
 
-    static ApiException toApiException(RequestRefused e) {
-        ProblemType type = switch (e.why()) {
+    static ApiException toApiException(RequestRefusedException e) {
+        ProblemType type = switch (e.reason()) {
             case GATE -> ProblemType.REFUSED_BY_GATE;
             case CONFLICT -> ProblemType.CONFLICT;
             case KEY_REUSED -> ProblemType.IDEMPOTENCY_KEY_REUSED;
@@ -154,6 +154,6 @@ public final class OperationsApi implements AgentApi.Operations {
             case NOT_READY -> ProblemType.NOT_READY;
             case NOT_FOUND -> ProblemType.NOT_FOUND;
         };
-        return new ApiException(type.toProblem(e.notice(), e.closedGates(), e.inTheWay()));
+        return new ApiException(type.toProblem(e.notice(), e.failedGates(), e.conflict()));
     }
 }

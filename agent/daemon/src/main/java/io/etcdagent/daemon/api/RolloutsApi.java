@@ -6,7 +6,7 @@ import io.etcdagent.daemon.http.Caller;
 import io.etcdagent.daemon.http.ProblemType;
 import io.etcdagent.daemon.http.Response.Subscriber;
 import io.etcdagent.daemon.operation.IdempotencyKey;
-import io.etcdagent.daemon.operation.RequestRefused;
+import io.etcdagent.daemon.operation.RequestRefusedException;
 import io.etcdagent.daemon.rollout.Rollouts;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.RolloutChangeRequest;
@@ -35,8 +35,8 @@ public final class RolloutsApi implements AgentApi.Rollouts {
             throws ApiException {
         try {
             return rollouts.declare(request, caller.name(), key);
-        } catch (RequestRefused e) {
-            refusalListener.accept(e.closedGates());
+        } catch (RequestRefusedException e) {
+            refusalListener.accept(e.failedGates());
             throw OperationsApi.toApiException(e);
         }
     }
@@ -51,7 +51,7 @@ public final class RolloutsApi implements AgentApi.Rollouts {
                     targetState,
                     caller.name(),
                     RequestParser.normalizeReason(request.reason()));
-        } catch (RequestRefused e) {
+        } catch (RequestRefusedException e) {
             throw OperationsApi.toApiException(e);
         }
     }

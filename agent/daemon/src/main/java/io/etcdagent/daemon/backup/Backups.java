@@ -21,8 +21,8 @@ import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.MemberStatus;
 import io.etcdagent.daemon.etcd.Transaction;
 import io.etcdagent.daemon.operation.LocalNode;
-import io.etcdagent.daemon.operation.RequestRefused;
-import io.etcdagent.daemon.operation.RequestRefused.Why;
+import io.etcdagent.daemon.operation.RequestRefusedException;
+import io.etcdagent.daemon.operation.RequestRefusedException.Reason;
 import io.etcdagent.daemon.time.Deadline;
 import io.etcdagent.daemon.time.Loop;
 import io.etcdagent.daemon.time.Time;
@@ -456,13 +456,13 @@ public final class Backups implements AutoCloseable {
      * Starts to make a backup, or to verify all backups on this node, unless an earlier request for the same is still
      * running.
      *
-     * @throws RequestRefused while the other one is running
+     * @throws RequestRefusedException while the other one is running
      */
-    public synchronized BackupsView begin(BackupRequest request) throws RequestRefused {
+    public synchronized BackupsView begin(BackupRequest request) throws RequestRefusedException {
         Optional<BackupTask> running = task.filter(last -> last.state() == OperationState.RUNNING);
         if (running.isPresent() && verifies != request.verify()) {
-            throw new RequestRefused(
-                    Why.CONFLICT, "the agent is " + running.get().message() + "; try again after that");
+            throw new RequestRefusedException(
+                    Reason.CONFLICT, "the agent is " + running.get().message() + "; try again after that");
         }
         if (running.isEmpty()) {
             verifies = request.verify();

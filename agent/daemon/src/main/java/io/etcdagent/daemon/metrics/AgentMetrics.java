@@ -258,9 +258,9 @@ public final class AgentMetrics {
         for (OperationKind kind : OperationKind.values()) {
             page.put("etcd_agent_operation_running", running.equals(Optional.of(kind)), kind.wireName());
         }
-        page.put("etcd_agent_pending_work", left instanceof PendingWork.Unfinished, "cleanup");
-        page.put("etcd_agent_pending_work", left instanceof PendingWork.NotBack, "unhealthy");
-        page.put("etcd_agent_pending_work", left instanceof PendingWork.StoppedOnPurpose, "maintenance");
+        page.put("etcd_agent_pending_work", left instanceof PendingWork.Cleanup, "cleanup");
+        page.put("etcd_agent_pending_work", left instanceof PendingWork.MemberUnhealthy, "unhealthy");
+        page.put("etcd_agent_pending_work", left instanceof PendingWork.Maintenance, "maintenance");
     }
 
     static void rollout(PrometheusText page, RolloutView newest) {

@@ -28,7 +28,7 @@ import org.slf4j.LoggerFactory;
  * run whenever no operation runs.
  *
  * <p>The cases, in the order in which they are checked. A replacement that is past its point of no return is not among
- * them: {@link Operations} continues it as an operation, once there is no {@linkplain #obstacleTo obstacle}.
+ * them: {@link Operations} continues it as an operation, once there is no {@linkplain #prepareResume obstacle}.
  *
  * <ol>
  *   <li>The journal cannot be read: the member is brought back only if its record says that it should be running.
@@ -57,14 +57,16 @@ final class CrashRecovery {
      */
     private static final Duration STEP_UNSEEN_FOR = Duration.ofSeconds(30);
 
-    private static final PendingWork NOT_STARTED = new PendingWork.Unfinished(
+    private static final PendingWork NOT_STARTED = new PendingWork.Cleanup(
             "this agent may have stopped etcd, and could not start it; see: journalctl -u etcd-agent");
 
     private static final String WAY_BACK = "; start it with: etcd-agentctl start";
 
     /** What the journal and the disruption record say about this node. */
     private record Left(
-            LocalNode node, Optional<JournalEntry> running, Optional<DisruptionRecord.StoredDisruption> record) {}
+            LocalNode node,
+            Optional<OperationCheckpoint> running,
+            Optional<DisruptionRecord.StoredDisruption> record) {}
 
     private final Dependencies deps;
     private final Procedures procedures;
@@ -90,43 +92,43 @@ final class CrashRecovery {
      *
      * @param node this node; empty until its member has answered once
      */
-    PendingWork pass(Optional<LocalNode> node) throws InterruptedException {
+    PendingWork reconcile(Optional<LocalNode> node) throws InterruptedException {
         PendingWork left = look(node);
-        if (left instanceof PendingWork.None || left instanceof PendingWork.StoppedOnPurpose) {
-            timer.end();
+        if (left instanceof PendingWork.None || left instanceof PendingWork.Maintenance) {
+            timer.reset();
         }
         return left;
     }
 
     private PendingWork look(Optional<LocalNode> node) throws InterruptedException {
-        Optional<JournalEntry> last;
+        Optional<OperationCheckpoint> last;
         try {
             last = deps.journal().read().map(this::onceRebooted);
-        } catch (JournalException e) {
+        } catch (OperationStoreException e) {
             return withoutJournal(node, e);
         }
-        if (last.filter(JournalEntry::abandonedRecovery).isPresent()) {
+        if (last.filter(OperationCheckpoint::isUncommittedReplacement).isPresent()) {
             return cleanUpRecovery(last.get());
         }
-        Optional<JournalEntry> running = last.filter(JournalEntry::running);
+        Optional<OperationCheckpoint> running = last.filter(OperationCheckpoint::isRunning);
         Optional<String> step = running.flatMap(this::runningStep);
         if (step.isPresent()) {
-            return new PendingWork.Unfinished("the step " + step.get() + " of operation "
-                    + running.get().operation() + " is still running; etcd is started when it ends");
+            return new PendingWork.Cleanup("the step " + step.get() + " of operation "
+                    + running.get().operationId() + " is still running; etcd is started when it ends");
         }
         if (running.isPresent()
-                && running.get().mayHaveStopped()
-                && !running.get().lastsUntilStart()) {
+                && running.get().mayHaveStoppedEtcd()
+                && !running.get().needsExplicitStart()) {
             Optional<PendingWork> down =
                     startOrHoldDown(running.get(), node.map(LocalNode::label).orElse("This node's member"));
             if (down.isPresent()) {
                 return down.get();
             }
-            running = running.map(entry -> entry.withHeldDown(null));
+            running = running.map(entry -> entry.withHoldDownReason(null));
         }
         if (node.isEmpty()) {
-            return running.filter(JournalEntry::lastsUntilStart)
-                    .<PendingWork>map(stop -> new PendingWork.StoppedOnPurpose(words("its member", stop)))
+            return running.filter(OperationCheckpoint::needsExplicitStart)
+                    .<PendingWork>map(stop -> new PendingWork.Maintenance(words("its member", stop)))
                     .orElseGet(PendingWork.MemberUnknown::new);
         }
         Optional<DisruptionRecord.StoredDisruption> record;
@@ -137,32 +139,33 @@ final class CrashRecovery {
         }
         try {
             return finish(new Left(node.get(), running, record), last);
-        } catch (JournalException e) {
-            return new PendingWork.Unfinished(e.getMessage());
+        } catch (OperationStoreException e) {
+            return new PendingWork.Cleanup(e.getMessage());
         }
     }
 
     /** Treats a reboot lock as a start once the host was rebooted, because its member is coming back. */
-    private JournalEntry onceRebooted(JournalEntry entry) {
-        return entry.kind() == OperationKind.REBOOT_LOCK && entry.mayHaveStopped() && isOfEarlierBoot(entry)
-                ? entry.at(Phase.START)
+    private OperationCheckpoint onceRebooted(OperationCheckpoint entry) {
+        return entry.kind() == OperationKind.REBOOT_LOCK && entry.mayHaveStoppedEtcd() && isOfEarlierBoot(entry)
+                ? entry.withPhase(Phase.START)
                 : entry;
     }
 
-    private PendingWork finish(Left left, Optional<JournalEntry> last) throws JournalException, InterruptedException {
+    private PendingWork finish(Left left, Optional<OperationCheckpoint> last)
+            throws OperationStoreException, InterruptedException {
         Optional<Disruption> disruption = left.record().map(DisruptionRecord.StoredDisruption::disruption);
         // If the start could not be written to the journal, the record still has its phase.
         boolean startBegan = disruption
                 .filter(record -> record.kind().startBegan(record.phase()))
                 .isPresent();
-        if (left.running().filter(JournalEntry::lastsUntilStart).isPresent() && !startBegan) {
+        if (left.running().filter(OperationCheckpoint::needsExplicitStart).isPresent() && !startBegan) {
             return keepDown(left, left.running().get());
         }
         // Only the record shows a stop that no start has ended; the journal does not know it.
         boolean stoppedByRecordAlone = disruption
                 .filter(Disruption::keepsMemberDown)
-                .filter(record -> last.filter(
-                                known -> known.running() || known.operation().equals(record.operation()))
+                .filter(record -> last.filter(known ->
+                                known.isRunning() || known.operationId().equals(record.operation()))
                         .isEmpty())
                 .isPresent();
         if (stoppedByRecordAlone) {
@@ -175,7 +178,9 @@ final class CrashRecovery {
         if (left.running().isEmpty() && left.record().isEmpty()) {
             return new PendingWork.None();
         }
-        boolean touched = left.running().filter(JournalEntry::mayHaveStopped).isPresent()
+        boolean touched = left.running()
+                        .filter(OperationCheckpoint::mayHaveStoppedEtcd)
+                        .isPresent()
                 || disruption.filter(record -> mayHaveTouched(record, last)).isPresent();
         return touched ? bringBack(left) : clear(left);
     }
@@ -186,11 +191,11 @@ final class CrashRecovery {
      * be healthy: it may have been unhealthy before, which may be why it was to be restarted, and nobody can restart it
      * while the record exists.
      */
-    private static boolean mayHaveTouched(Disruption record, Optional<JournalEntry> last) {
+    private static boolean mayHaveTouched(Disruption record, Optional<OperationCheckpoint> last) {
         // If an operation has ended and its record still exists, the operation was undone, but the record could not be
         // removed.
         boolean undone = last.filter(
-                        known -> !known.running() && known.operation().equals(record.operation()))
+                        known -> !known.isRunning() && known.operationId().equals(record.operation()))
                 .isPresent();
         return !undone && record.kind().mayHaveTouchedEtcd(record.phase());
     }
@@ -199,15 +204,16 @@ final class CrashRecovery {
         return deps.record().read().filter(standing -> node.owns(standing.disruption()));
     }
 
-    private PendingWork withoutRecord(LocalNode node, Optional<JournalEntry> running, CoordinationException unknown) {
+    private PendingWork withoutRecord(
+            LocalNode node, Optional<OperationCheckpoint> running, CoordinationException unknown) {
         if (running.isEmpty()) {
             // Nothing is known to be pending, and a request to stop something meets the same failure at the gates.
             return new PendingWork.None();
         }
-        return running.get().lastsUntilStart()
-                ? new PendingWork.StoppedOnPurpose(words(node.label(), running.get()))
+        return running.get().needsExplicitStart()
+                ? new PendingWork.Maintenance(words(node.label(), running.get()))
                 // If the quorum is lost for good, a rebuild must be accepted.
-                : new PendingWork.NotBack(unknown.getMessage());
+                : new PendingWork.MemberUnhealthy(unknown.getMessage());
     }
 
     /**
@@ -215,8 +221,8 @@ final class CrashRecovery {
      * this member is down. It is done even if etcd seems to be running, because a start cancels a stop that systemd has
      * not carried out yet. Nothing is cleared until a start succeeds, because that stop may still come.
      */
-    private Optional<PendingWork> startOrHoldDown(JournalEntry entry, String member) {
-        String cause = entry.heldDown();
+    private Optional<PendingWork> startOrHoldDown(OperationCheckpoint entry, String member) {
+        String cause = entry.holdDownReason();
         // The operator may be in the middle of the repair, such as copying the data back, so a passing preflight is not
         // enough.
         if (cause != null && unitNow().filter(unit -> !unit.isDown()).isEmpty()) {
@@ -225,16 +231,16 @@ final class CrashRecovery {
         try {
             deps.starter().start();
             if (cause != null) {
-                deps.journal().writeIfPossible(entry.withHeldDown(null));
+                deps.journal().tryWrite(entry.withHoldDownReason(null));
             }
             return Optional.empty();
         } catch (HarmfulStartException e) {
-            deps.journal().writeIfPossible(entry.withHeldDown(e.getMessage()));
+            deps.journal().tryWrite(entry.withHoldDownReason(e.getMessage()));
             return Optional.of(holdDown(member, e.getMessage()));
         } catch (UnitException e) {
             log.error(
                     "operation {} may have stopped etcd, and it could not be started: {}",
-                    entry.operation(),
+                    entry.operationId(),
                     e.getMessage());
             return Optional.of(NOT_STARTED);
         }
@@ -242,11 +248,11 @@ final class CrashRecovery {
 
     private PendingWork holdDown(String member, String cause) {
         timer.disarm();
-        return new PendingWork.StoppedOnPurpose(OperationRun.heldDownMessage(member, cause));
+        return new PendingWork.Maintenance(OperationRun.heldDownMessage(member, cause));
     }
 
-    private boolean start(JournalEntry because) {
-        return start("operation " + because.operation() + " may have stopped etcd");
+    private boolean start(OperationCheckpoint because) {
+        return start("operation " + because.operationId() + " may have stopped etcd");
     }
 
     /** Returns whether etcd is as it should be: started, or down because its start would do harm. */
@@ -267,25 +273,26 @@ final class CrashRecovery {
      * Cleans up after a recovery that had changed nothing. If it may have stopped a running etcd, or an earlier operation
      * did, etcd is started first, because the quorum may need this member.
      */
-    private PendingWork cleanUpRecovery(JournalEntry recovery) {
-        Optional<JournalEntry> stopped =
-                recovery.baselineOrNone().unitDown() ? Optional.ofNullable(recovery.earlier()) : recovery.unfinished();
+    private PendingWork cleanUpRecovery(OperationCheckpoint recovery) {
+        Optional<OperationCheckpoint> stopped = recovery.baselineOrNone().unitDown()
+                ? Optional.ofNullable(recovery.previous())
+                : recovery.findUnfinished();
         // An earlier recovery decides about its own start when it is cleaned up in turn.
         stopped = stopped.filter(
-                entry -> !recovery.keepsDown() && !entry.baselineOrNone().unitDown());
+                entry -> !recovery.keepsMemberDown() && !entry.baselineOrNone().unitDown());
         if (stopped.isPresent() && !start(stopped.get())) {
             return NOT_STARTED;
         }
-        String words = "recovery " + recovery.operation() + " had changed nothing, and is ";
+        String words = "recovery " + recovery.operationId() + " had changed nothing, and is ";
         try {
             procedures.getResumable(recovery.kind()).cleanUp(recovery);
-            return new PendingWork.Unfinished(words + "cleaned up");
-        } catch (CoordinationException | JournalException e) {
+            return new PendingWork.Cleanup(words + "cleaned up");
+        } catch (CoordinationException | OperationStoreException e) {
             String why = words + "not cleaned up yet: " + e.getMessage();
             // If an earlier stop keeps the member down, the quorum may need it, so a start must be accepted.
-            return recovery.keepsDown()
-                    ? new PendingWork.StoppedOnPurpose(why + WAY_BACK)
-                    : new PendingWork.NotBack(why);
+            return recovery.keepsMemberDown()
+                    ? new PendingWork.Maintenance(why + WAY_BACK)
+                    : new PendingWork.MemberUnhealthy(why);
         }
     }
 
@@ -293,10 +300,10 @@ final class CrashRecovery {
      * What a replacement past its point of no return has to wait for; empty if it can continue now. If the replacement
      * had already begun to start etcd, etcd is started in any case, because the quorum may need this member.
      */
-    Optional<PendingWork> obstacleTo(JournalEntry replacement) {
-        if (replacement.startBegan() && start(replacement)) {
-            timer.begin();
-            timer.renew();
+    Optional<PendingWork> prepareResume(OperationCheckpoint replacement) {
+        if (replacement.hasReachedStart() && start(replacement)) {
+            timer.ensureStarted();
+            timer.renewIfDue();
         }
         return procedures.getResumable(replacement.kind()).resumeBlocker(replacement);
     }
@@ -308,9 +315,9 @@ final class CrashRecovery {
      * time is up. It may be running without a journal entry, because after the stop a phase begins even if the journal
      * cannot be written.
      */
-    private Optional<String> runningStep(JournalEntry entry) {
+    private Optional<String> runningStep(OperationCheckpoint entry) {
         return Optional.ofNullable(entry.between())
-                .filter(name -> entry.mayHaveStopped() && !entry.startBegan())
+                .filter(name -> entry.mayHaveStoppedEtcd() && !entry.hasReachedStart())
                 .filter(name -> stillRuns(name, isOfEarlierBoot(entry)));
     }
 
@@ -331,8 +338,8 @@ final class CrashRecovery {
                 stepUnseenUntil = Optional.empty();
                 // The process that armed the timer is gone, perhaps for almost five minutes, so the timer may be about
                 // to elapse.
-                timer.begin();
-                timer.renew();
+                timer.ensureStarted();
+                timer.renewIfDue();
                 return true;
             }
             log.info(
@@ -341,7 +348,7 @@ final class CrashRecovery {
                     ended.map(Hooks.HookResult::message)
                             .orElse("it is stopped because it took longer than "
                                     + deps.stepTimeout().toSeconds() + " s"));
-            step.get().stop(RestartOperation.STEP_END_TIMEOUT);
+            step.get().stop(RestartOperation.HOOK_STOP_TIMEOUT);
             return false;
         } catch (UnitException e) {
             // A single failed look proves nothing.
@@ -359,31 +366,32 @@ final class CrashRecovery {
     // ---- a stop that must last ----
 
     /** The journal has a stop that no start has ended. The unit shows whether it was carried out. */
-    private PendingWork keepDown(Left left, JournalEntry stop) throws JournalException, InterruptedException {
+    private PendingWork keepDown(Left left, OperationCheckpoint stop)
+            throws OperationStoreException, InterruptedException {
         if (stop.phase() == Phase.STOP) {
             Optional<UnitState> unit = unitNow();
             if (unit.isEmpty() || unit.get().activeState() == UnitState.ActiveState.DEACTIVATING) {
-                return new PendingWork.Unfinished("it is not known yet whether etcd was stopped");
+                return new PendingWork.Cleanup("it is not known yet whether etcd was stopped");
             }
             if (!unit.get().isDown()
-                    && unit.get().invocationId().equals(Optional.ofNullable(stop.invocationBefore()))) {
-                if (!start("the stop of operation " + stop.operation() + " was not carried out")) {
+                    && unit.get().invocationId().equals(Optional.ofNullable(stop.previousInvocationId()))) {
+                if (!start("the stop of operation " + stop.operationId() + " was not carried out")) {
                     return NOT_STARTED;
                 }
                 // Otherwise, if etcd were restarted before it is healthy, the stop would look as if it had been carried
                 // out.
-                deps.journal().writeIfPossible(stop.at(Phase.START));
+                deps.journal().tryWrite(stop.withPhase(Phase.START));
                 return bringBack(left);
             }
-            deps.journal().writeIfPossible(stop.at(Phase.HOOK));
+            deps.journal().tryWrite(stop.withPhase(Phase.HOOK));
         }
         String words = words(left.node().label(), stop);
         if (left.record().isEmpty()) {
-            return new PendingWork.StoppedOnPurpose(
+            return new PendingWork.Maintenance(
                     words + "; its disruption record was removed, so other members can be stopped");
         }
         DisruptionRecord.StoredDisruption record = left.record().get();
-        if (record.disruption().operation().equals(stop.operation())
+        if (record.disruption().operation().equals(stop.operationId())
                 && record.disruption().phase() != Phase.HOOK) {
             completeRecord(record);
         }
@@ -406,17 +414,17 @@ final class CrashRecovery {
     private PendingWork stayDown(Disruption stop, String words) {
         boolean runs = stop.kind() == OperationKind.STOP
                 && unitNow().filter(unit -> !unit.isDown()).isPresent();
-        return new PendingWork.StoppedOnPurpose(
+        return new PendingWork.Maintenance(
                 runs ? words + "; but etcd is running, because somebody else started it" : words);
     }
 
-    private static String words(String member, JournalEntry stop) {
+    private static String words(String member, OperationCheckpoint stop) {
         boolean down = stop.kind() == OperationKind.STOP;
         return member
                 + (down ? " has been kept down on purpose since " : " has been ready for a reboot of its host since ")
                 + stop.startedAt() + ", requested by "
                 + stop.requestedBy() + (stop.reason().isEmpty() ? "" : ": " + stop.reason()) + " (operation "
-                + stop.operation() + ")"
+                + stop.operationId() + ")"
                 + (down ? WAY_BACK : "; if you do not reboot it: etcd-agentctl reboot-lock release");
     }
 
@@ -431,14 +439,14 @@ final class CrashRecovery {
 
     // ---- a member that is not back ----
 
-    private PendingWork bringBack(Left left) throws JournalException, InterruptedException {
+    private PendingWork bringBack(Left left) throws OperationStoreException, InterruptedException {
         MemberStart member = member(left);
         Deadline onePass = deps.time().after(ONE_PASS);
         boolean defragmented = isOnlyDefragmented(left);
         if (!defragmented) {
-            timer.begin();
+            timer.ensureStarted();
         }
-        List<GateView> failed = defragmented ? member.awaitHealthy(onePass) : member.awaitBack(onePass);
+        List<GateView> failed = defragmented ? member.awaitHealthy(onePass) : member.startAndAwaitHealthy(onePass);
         if (failed.isEmpty()) {
             return clear(left);
         }
@@ -446,7 +454,7 @@ final class CrashRecovery {
             log.error("{} is up, but failed its verification: {}", left.node().label(), Gate.summary(failed));
             return clear(left, false);
         }
-        return new PendingWork.NotBack(
+        return new PendingWork.MemberUnhealthy(
                 defragmented
                         ? left.node().label() + " has been unhealthy since its defragmentation began (operation "
                                 + left.record().get().disruption().operation() + "): " + Gate.summary(failed)
@@ -461,7 +469,7 @@ final class CrashRecovery {
      * healthy, because etcd goes on defragmenting even if the agent dies.
      */
     private static boolean isOnlyDefragmented(Left left) {
-        return left.running().filter(JournalEntry::mayHaveStopped).isEmpty()
+        return left.running().filter(OperationCheckpoint::mayHaveStoppedEtcd).isEmpty()
                 && left.record()
                         .filter(standing -> standing.disruption().leavesEtcdRunning())
                         .isPresent();
@@ -474,24 +482,26 @@ final class CrashRecovery {
                 left.node(),
                 Optional.empty(),
                 left.running().map(MemberStart::expectation).orElse(new StartGates.StartExpectation(Set.of(), 0, true)),
-                Duration.ofMillis(left.running().map(JournalEntry::settleMillis).orElse(0L)),
-                GateId.findAll(left.running().map(JournalEntry::overrides).orElse(List.of())),
+                Duration.ofMillis(
+                        left.running().map(OperationCheckpoint::settleMillis).orElse(0L)),
+                GateId.findAll(
+                        left.running().map(OperationCheckpoint::overrides).orElse(List.of())),
                 timer,
-                new MemberStart.Listener() {
+                new MemberStart.ProgressListener() {
                     @Override
-                    public void say(String message) {
+                    public void reportProgress(String message) {
                         log.warn("{}", message);
                     }
 
                     @Override
-                    public void waitingFor(List<GateView> closed) {
+                    public void reportWaiting(List<GateView> closed) {
                         pulse.recordProgress();
                         log.debug("waiting for {}", Gate.summary(closed));
                     }
                 });
     }
 
-    private PendingWork clear(Left left) throws JournalException {
+    private PendingWork clear(Left left) throws OperationStoreException {
         return clear(left, true);
     }
 
@@ -500,13 +510,13 @@ final class CrashRecovery {
      *
      * @param verified false if the member came back to other members or with older data
      */
-    private PendingWork clear(Left left, boolean verified) throws JournalException {
+    private PendingWork clear(Left left, boolean verified) throws OperationStoreException {
         timer.disarm();
         if (left.record().isPresent()) {
             try {
                 deps.record().clear(left.record().get().token());
             } catch (CoordinationException e) {
-                return new PendingWork.Unfinished(e.getMessage());
+                return new PendingWork.Cleanup(e.getMessage());
             }
             log.info(
                     "the disruption record of operation {} is removed; nothing is left to do for {}",
@@ -514,22 +524,22 @@ final class CrashRecovery {
                     left.node().label());
         }
         if (left.running().isPresent()) {
-            JournalEntry entry = left.running().get();
-            JournalEntry ended = wasRebooted(entry) && verified
-                    ? entry.at(Phase.CLEANUP).ended(OperationState.SUCCEEDED)
-                    : (wasRestarted(entry) ? entry.at(Phase.START) : entry).ended(OperationState.FAILED);
+            OperationCheckpoint entry = left.running().get();
+            OperationCheckpoint ended = wasRebooted(entry) && verified
+                    ? entry.withPhase(Phase.CLEANUP).withState(OperationState.SUCCEEDED)
+                    : (wasRestarted(entry) ? entry.withPhase(Phase.START) : entry).withState(OperationState.FAILED);
             deps.journal().write(verified ? ended : ended.withMismatch());
         }
         return new PendingWork.None();
     }
 
     /** Whether a restart that was to reboot this host has succeeded, which is only known after the next boot. */
-    private boolean wasRebooted(JournalEntry entry) {
-        return entry.reboots() && entry.mayHaveStopped() && isOfEarlierBoot(entry);
+    private boolean wasRebooted(OperationCheckpoint entry) {
+        return entry.isReboot() && entry.mayHaveStoppedEtcd() && isOfEarlierBoot(entry);
     }
 
-    private boolean isOfEarlierBoot(JournalEntry entry) {
-        String before = entry.boot();
+    private boolean isOfEarlierBoot(OperationCheckpoint entry) {
+        String before = entry.bootId();
         return before != null
                 && deps.bootId().filter(now -> !now.equals(before)).isPresent();
     }
@@ -539,14 +549,14 @@ final class CrashRecovery {
      * died too early. Otherwise a rollout would restart the member again. Never true for a restart with a step, because
      * that step did not run.
      */
-    private boolean wasRestarted(JournalEntry entry) {
+    private boolean wasRestarted(OperationCheckpoint entry) {
         return entry.kind() == OperationKind.RESTART
                 && entry.phase() == Phase.STOP
                 && entry.between() == null
-                && entry.invocationBefore() != null
+                && entry.previousInvocationId() != null
                 && unitNow()
                         .flatMap(UnitState::invocationId)
-                        .filter(now -> !now.equals(entry.invocationBefore()))
+                        .filter(now -> !now.equals(entry.previousInvocationId()))
                         .isPresent();
     }
 
@@ -556,7 +566,7 @@ final class CrashRecovery {
      * Without a readable journal nothing is stopped. A member is brought back if its record says that it should be
      * running. In all other cases etcd is left as it is, running or not.
      */
-    private PendingWork withoutJournal(Optional<LocalNode> node, JournalException unreadable)
+    private PendingWork withoutJournal(Optional<LocalNode> node, OperationStoreException unreadable)
             throws InterruptedException {
         try {
             Optional<DisruptionRecord.StoredDisruption> record =
@@ -569,9 +579,9 @@ final class CrashRecovery {
             if (comesBack) {
                 bringBack(new Left(node.get(), Optional.empty(), record));
             }
-        } catch (CoordinationException | JournalException e) {
+        } catch (CoordinationException | OperationStoreException e) {
             log.warn("{}", e.getMessage());
         }
-        return new PendingWork.Unfinished(unreadable.getMessage());
+        return new PendingWork.Cleanup(unreadable.getMessage());
     }
 }

@@ -42,7 +42,7 @@ public record Dependencies(
         Supplier<HealthObservation> freshLook,
         RestartLock lock,
         DisruptionRecord record,
-        Journal journal,
+        OperationStore journal,
         EtcdConnections connections,
         URI localEndpoint,
         Supplier<Optional<ConfiguredMember>> configured,

@@ -9,7 +9,7 @@ import io.etcdagent.daemon.unit.UnitException;
 import java.util.function.Supplier;
 
 /** The only way in which operations start etcd: after the preflight. {@code LayersTest} holds that. */
-public record EtcdStarter(EtcdUnit unit, Supplier<PreflightReport> preflight, Journal journal) {
+public record EtcdStarter(EtcdUnit unit, Supplier<PreflightReport> preflight, OperationStore journal) {
 
     /**
      * Asks systemd to start etcd, and returns at once.
@@ -18,7 +18,7 @@ public record EtcdStarter(EtcdUnit unit, Supplier<PreflightReport> preflight, Jo
      * @throws UnitException if systemd refused, or the preflight itself failed; a later attempt may succeed
      */
     public void start() throws UnitException, HarmfulStartException {
-        PreflightReport report = check();
+        PreflightReport report = runPreflight();
         // The start of an active unit starts nothing. It cancels a stop that systemd has not carried out yet.
         if (!report.startBlockers().isEmpty() && !unit.state().isActive()) {
             PreflightFinding worst = report.startBlockers().get(0);
@@ -40,7 +40,7 @@ public record EtcdStarter(EtcdUnit unit, Supplier<PreflightReport> preflight, Jo
     }
 
     /** The preflight, without what a running recovery or rebuild has changed deliberately. */
-    PreflightReport check() {
-        return journal.excuse(preflight.get());
+    PreflightReport runPreflight() {
+        return journal.withoutExpectedFindings(preflight.get());
     }
 }

@@ -64,7 +64,7 @@ public final class GateCheck implements OperationGates {
     // ---- whether it can ever be done ----
 
     /** Refuses what is never possible, regardless of what the node is doing. May call systemd, which can take long. */
-    void refuseIfImpossible(OperationRequest request, Set<GateId> overridable) throws RequestRefused {
+    void refuseIfImpossible(OperationRequest request, Set<GateId> overridable) throws RequestRefusedException {
         OperationKind kind = request.kind();
 
         List<String> soft = overridable.stream().map(GateId::wireName).sorted().toList();
@@ -86,8 +86,8 @@ public final class GateCheck implements OperationGates {
         }
     }
 
-    private static RequestRefused unsupported(String words) {
-        return new RequestRefused(RequestRefused.Why.UNSUPPORTED, words);
+    private static RequestRefusedException unsupported(String words) {
+        return new RequestRefusedException(RequestRefusedException.Reason.UNSUPPORTED, words);
     }
 
     /** The soft gates that the request overrides. */
@@ -132,7 +132,7 @@ public final class GateCheck implements OperationGates {
 
     /** The gates that fail now, to refuse a request before it becomes an operation. That checks next-start itself. */
     @Override
-    public List<GateView> failing(OperationRequest request) {
+    public List<GateView> failedGates(OperationRequest request) {
         List<GateView> failed = Gate.failed(withoutLock(request));
         return failed.isEmpty() ? failed : Gate.failed(withNextStart(request, failed));
     }
@@ -145,7 +145,7 @@ public final class GateCheck implements OperationGates {
     }
 
     @Override
-    public List<GateView> underLock(OperationRun run, RestartLock.Claim claim, boolean recordWritten) {
+    public List<GateView> evaluateUnderLock(OperationRun run, RestartLock.Claim claim, boolean recordWritten) {
         HealthObservation seen = deps.freshLook().get();
         LockState lockState = heldLockState(claim);
         RecordState recordState = recordStateUnderLock(run, recordWritten, disruption -> false);

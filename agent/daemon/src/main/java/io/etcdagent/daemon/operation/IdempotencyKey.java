@@ -7,21 +7,21 @@ import io.etcdagent.protocol.Problem.ConflictView;
  * Identifies repeated requests.
  *
  * @param value chosen by the client, the same for each attempt
- * @param request a digest of the whole request, so that the key cannot be used for another one
+ * @param requestDigest a digest of the whole request, so that the key cannot be used for another one
  */
 @Json
-public record IdempotencyKey(String value, String request) {
+public record IdempotencyKey(String value, String requestDigest) {
 
     /**
      * Whether this is another attempt at an earlier request.
      *
      * @param what the earlier one became: "operation" or "rollout"
-     * @throws RequestRefused if the earlier request had this key, and asked for something else
+     * @throws RequestRefusedException if the earlier request had this key, and asked for something else
      */
-    public boolean repeats(IdempotencyKey earlier, String what, ConflictView known) throws RequestRefused {
-        if (value.equals(earlier.value) && !request.equals(earlier.request)) {
-            throw new RequestRefused(
-                    RequestRefused.Why.KEY_REUSED,
+    public boolean isRetryOf(IdempotencyKey earlier, String what, ConflictView known) throws RequestRefusedException {
+        if (value.equals(earlier.value) && !requestDigest.equals(earlier.requestDigest)) {
+            throw new RequestRefusedException(
+                    RequestRefusedException.Reason.KEY_REUSED,
                     "the key " + value + " belongs to " + what + " " + known.id()
                             + ", which is a different request; use a new key for a new request; nothing was done",
                     known);

@@ -17,7 +17,7 @@ public record LocalNode(ClusterId cluster, MemberId member, String memberName, S
      * etcd's settings show which one is this node's. Otherwise this agent would take the disruption record of that
      * other member for its own, and remove it.
      */
-    public static Optional<LocalNode> answering(
+    public static Optional<LocalNode> fromRespondingMember(
             Optional<ConfiguredMember> configured, ClusterView cluster, String host) {
         Optional<ConfiguredMember> elsewhere =
                 configured.filter(member -> member.findMismatchedEntry(cluster).isPresent());
@@ -32,7 +32,8 @@ public record LocalNode(ClusterId cluster, MemberId member, String memberName, S
      * This node according to etcd's settings and to what the agent remembers: its member may be dead, or removed from
      * the member list. Empty if that is not known.
      */
-    public static Optional<LocalNode> of(Optional<ConfiguredMember> configured, ClusterView cluster, String host) {
+    public static Optional<LocalNode> fromConfiguration(
+            Optional<ConfiguredMember> configured, ClusterView cluster, String host) {
         return memberId(configured, cluster)
                 .map(id -> new LocalNode(
                         cluster.members().orElseThrow().clusterId(),
@@ -62,7 +63,7 @@ public record LocalNode(ClusterId cluster, MemberId member, String memberName, S
      * Adds this host to the name of a requester, because the whole cluster sees it, and a user ID alone means little on
      * another host.
      */
-    public String asked(String by) {
+    public String qualifyRequester(String by) {
         return by + " on " + host;
     }
 

@@ -48,18 +48,18 @@ public final class MemberStart {
     private static final Set<ActiveState> RUNNING =
             Set.of(ActiveState.ACTIVE, ActiveState.ACTIVATING, ActiveState.RELOADING);
 
-    interface Listener {
+    interface ProgressListener {
 
-        void say(String message);
+        void reportProgress(String message);
 
         /** Called after each look with the gates that are closed. */
-        void waitingFor(List<GateView> closed);
+        void reportWaiting(List<GateView> closed);
     }
 
     private final Dependencies deps;
     private final StartGates gates;
     private final RescueTimerRenewal timer;
-    private final Listener listener;
+    private final ProgressListener listener;
     private final Time.Signal pause;
 
     private Optional<Deadline> nextStart = Optional.empty();
@@ -85,7 +85,7 @@ public final class MemberStart {
             Duration settle,
             Set<GateId> overrides,
             RescueTimerRenewal timer,
-            Listener listener) {
+            ProgressListener listener) {
         this.deps = deps;
         this.gates = new StartGates(
                 node.cluster(),
@@ -102,11 +102,11 @@ public final class MemberStart {
     }
 
     public static MemberStart of(OperationRun run) {
-        JournalEntry entry = run.entry();
+        OperationCheckpoint entry = run.checkpoint();
         return new MemberStart(
                 run.deps(),
                 run.node(),
-                Optional.ofNullable(entry.invocationBefore()),
+                Optional.ofNullable(entry.previousInvocationId()),
                 expectation(entry),
                 Duration.ofMillis(entry.settleMillis()),
                 GateId.findAll(entry.overrides()),
@@ -114,12 +114,12 @@ public final class MemberStart {
                 run.events());
     }
 
-    static StartGates.StartExpectation expectation(JournalEntry entry) {
+    static StartGates.StartExpectation expectation(OperationCheckpoint entry) {
         ReplacementPlan plan = entry.replacement();
         if (plan != null && plan.staysLearner()) {
             return new StartGates.StartExpectation(Set.of(), 0, true);
         }
-        JournalEntry.Baseline baseline = entry.baselineOrNone();
+        OperationCheckpoint.Baseline baseline = entry.baselineOrNone();
         return entry.kind().makesNewMember()
                 ? StartGates.StartExpectation.NEW_VOTER
                 : new StartGates.StartExpectation(
@@ -135,21 +135,21 @@ public final class MemberStart {
      *
      * @param problem what has gone wrong so far, for which the operation counts as failed; empty if nothing has
      */
-    static OperationResult bringBack(OperationRun run, String problem) throws InterruptedException {
+    static OperationResult startAndVerify(OperationRun run, String problem) throws InterruptedException {
         Dependencies deps = run.deps();
         OperationKind kind = run.request().kind();
         MemberStart member = of(run);
         // First, so that nothing slow comes between the stop and the start.
-        member.startUnlessRunning();
+        member.startIfNotRunning();
         if (member.harm.isPresent()) {
             return run.holdDown(member.harm.get(), problem);
         }
         // A stop does not arm the rescue timer. From now on etcd must run, whatever happens to this agent.
-        run.timerRenewal().begin();
-        run.goOn(Phase.START, "starting etcd");
-        run.goOn(Phase.VERIFY, "waiting for the start gates");
+        run.timerRenewal().ensureStarted();
+        run.advance(Phase.START, "starting etcd");
+        run.advance(Phase.VERIFY, "waiting for the start gates");
         List<GateView> failed =
-                member.await(deps.time().after(deps.verifyTimeout()), member::keepStarted, member::keepsExiting);
+                member.await(deps.time().after(deps.verifyTimeout()), member::ensureRunning, member::keepsExiting);
         if (member.harm.isPresent()) {
             return run.holdDown(member.harm.get(), problem);
         }
@@ -216,7 +216,7 @@ public final class MemberStart {
      * Starts etcd unless it is known to be running: an extra start does no harm, but a missing one leaves the member
      * down. A failure is reported, and the start is tried again later.
      */
-    public void startUnlessRunning() {
+    public void startIfNotRunning() {
         if (nextStart.filter(due -> !due.isExpired()).isPresent()) {
             return;
         }
@@ -230,10 +230,10 @@ public final class MemberStart {
             startRefused = false;
         } catch (HarmfulStartException e) {
             harm = Optional.of(e);
-            listener.say("etcd was not started. " + e.getMessage());
+            listener.reportProgress("etcd was not started. " + e.getMessage());
         } catch (UnitException e) {
             startRefused = true;
-            listener.say("etcd could not be started; trying again every " + START_AGAIN.toSeconds() + " s: "
+            listener.reportProgress("etcd could not be started; trying again every " + START_AGAIN.toSeconds() + " s: "
                     + e.getMessage());
         }
     }
@@ -248,14 +248,14 @@ public final class MemberStart {
     }
 
     /** Keeps etcd running. Must be called repeatedly until the member is back. */
-    public void keepStarted() {
-        startUnlessRunning();
+    public void ensureRunning() {
+        startIfNotRunning();
         if (harm.isPresent()) {
-            timer.undo();
+            timer.disarmIfStarted();
         } else if (!startRefused) {
             // An agent that cannot start etcd itself must let the timer elapse.
-            timer.begin();
-            timer.renew();
+            timer.ensureStarted();
+            timer.renewIfDue();
         }
     }
 
@@ -265,12 +265,12 @@ public final class MemberStart {
      *
      * @return the gates that were closed at the last look; empty when the member is back
      */
-    public List<GateView> awaitBack(Deadline deadline) throws InterruptedException {
-        return await(deadline, this::keepStarted, observation -> false);
+    public List<GateView> startAndAwaitHealthy(Deadline deadline) throws InterruptedException {
+        return await(deadline, this::ensureRunning, observation -> false);
     }
 
     /**
-     * Like {@link #awaitBack}, but for a member that was never stopped: starts etcd only if it has crashed, as it does when
+     * Like {@link #startAndAwaitHealthy}, but for a member that was never stopped: starts etcd only if it has crashed, as it does when
      * a defragmentation fills the disk. If it is merely inactive, an operator has stopped it.
      */
     public List<GateView> awaitHealthy(Deadline deadline) throws InterruptedException {
@@ -278,7 +278,7 @@ public final class MemberStart {
                 deadline,
                 () -> {
                     if (hasCrashed()) {
-                        startUnlessRunning();
+                        startIfNotRunning();
                     }
                 },
                 observation -> false);
@@ -308,7 +308,7 @@ public final class MemberStart {
             if (closed.isEmpty() || isOver || isFailure.test(observation)) {
                 return closed;
             }
-            listener.waitingFor(closed);
+            listener.reportWaiting(closed);
             Duration tenth = Duration.ofNanos((deps.time().nanos() - begun) / 10);
             pause.await(Collections.min(List.of(LONGEST_PAUSE, Collections.max(List.of(SHORTEST_PAUSE, tenth)))));
         }

@@ -22,8 +22,8 @@ public abstract class Operation {
 
     /** Checks the gates that the operation would have to pass, and changes nothing. */
     protected OperationResult dryRun() {
-        run.events().enter(Phase.CHECK, "checking the gates for a dry run");
-        return endOfDryRun(deps.gates().dryRun(run.request()));
+        run.events().enterPhase(Phase.CHECK, "checking the gates for a dry run");
+        return dryRunResult(deps.gates().dryRun(run.request()));
     }
 
     /**
@@ -36,7 +36,7 @@ public abstract class Operation {
     }
 
     /** The result of a dry run, with all gates, including the open ones. */
-    protected final OperationResult endOfDryRun(List<GateView> gates) {
+    protected final OperationResult dryRunResult(List<GateView> gates) {
         List<GateView> closed = Gate.failed(gates);
         return closed.isEmpty()
                 ? OperationResult.of(OperationState.SUCCEEDED, "dry run: all gates are open; " + run.nothingDone())

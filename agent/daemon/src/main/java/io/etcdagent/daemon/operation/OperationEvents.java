@@ -21,7 +21,7 @@ import org.slf4j.LoggerFactory;
 import org.slf4j.event.Level;
 
 /** The events of one operation, its newest state, and its followers. Thread-safe. */
-public final class OperationEvents implements MemberStart.Listener {
+public final class OperationEvents implements MemberStart.ProgressListener {
 
     private static final Logger log = LoggerFactory.getLogger(OperationEvents.class);
 
@@ -29,7 +29,7 @@ public final class OperationEvents implements MemberStart.Listener {
     private static final Logger audit = LoggerFactory.getLogger("audit");
 
     /** How many events are kept; a new follower gets all of them at once. */
-    static final int KEPT = 200;
+    static final int MAX_EVENTS = 200;
 
     private static final Duration SAME_GATES_AGAIN = Duration.ofSeconds(2);
 
@@ -51,14 +51,14 @@ public final class OperationEvents implements MemberStart.Listener {
     private Deadline sayAgain;
 
     /** @param pulse the pulse of the thread that carries out the operation */
-    OperationEvents(JournalEntry entry, String memberName, Heartbeat pulse, Time time) {
+    OperationEvents(OperationCheckpoint entry, String memberName, Heartbeat pulse, Time time) {
         this.time = time;
         this.pulse = pulse;
         this.begunAt = time.nanos();
         this.elapsedBefore = 0;
         this.sayAgain = time.after(Duration.ZERO);
         this.view = new OperationView(
-                entry.operation(),
+                entry.operationId(),
                 entry.kind(),
                 entry.memberId(),
                 memberName,
@@ -95,22 +95,22 @@ public final class OperationEvents implements MemberStart.Listener {
         return view;
     }
 
-    boolean running() {
+    boolean isRunning() {
         return view().state() == OperationState.RUNNING;
     }
 
     /** The events that are kept, oldest first. */
-    public synchronized List<OperationEvent> kept() {
+    public synchronized List<OperationEvent> retainedEvents() {
         return List.copyOf(events);
     }
 
-    public synchronized long newest() {
+    public synchronized long latestSequence() {
         return events.getLast().sequence();
     }
 
     /** Gives the listener every event that is kept, then each new one. */
-    public Runnable listen(Consumer<OperationEvent> listener) {
-        return listen(0, listener);
+    public Runnable subscribe(Consumer<OperationEvent> listener) {
+        return subscribe(0, listener);
     }
 
     /**
@@ -119,29 +119,29 @@ public final class OperationEvents implements MemberStart.Listener {
      * @param after the number of the last event that the listener has already
      * @return removes the listener
      */
-    public synchronized Runnable listen(long after, Consumer<OperationEvent> listener) {
+    public synchronized Runnable subscribe(long after, Consumer<OperationEvent> listener) {
         events.stream().filter(event -> event.sequence() > after).forEach(listener);
         listeners.add(listener);
         return () -> listeners.remove(listener);
     }
 
     /** Gives a sign of life without an event. */
-    public void stillRunning() {
+    public void recordHeartbeat() {
         pulse.recordProgress();
     }
 
-    public void enter(Phase phase, String message) {
+    public void enterPhase(Phase phase, String message) {
         progress(phase, message, List.of());
     }
 
     @Override
-    public synchronized void say(String message) {
+    public synchronized void reportProgress(String message) {
         progress(view.phase(), message, List.of());
     }
 
     /** Publishes an event at once if different gates are closed than before, otherwise every few seconds. */
     @Override
-    public synchronized void waitingFor(List<GateView> closed) {
+    public synchronized void reportWaiting(List<GateView> closed) {
         pulse.recordProgress();
         String names = Gate.joinNames(closed);
         if (!names.equals(waitedFor) || sayAgain.isExpired()) {
@@ -155,7 +155,7 @@ public final class OperationEvents implements MemberStart.Listener {
         }
     }
 
-    synchronized void end(OperationResult result) {
+    synchronized void complete(OperationResult result) {
         change(view.phase(), result);
     }
 
@@ -213,10 +213,10 @@ public final class OperationEvents implements MemberStart.Listener {
                     view.state().wireName() + " in phase " + view.phase().wireName() + ": " + message);
         }
         long elapsed = elapsedBefore + (time.nanos() - begunAt) / 1_000_000;
-        long sequence = events.isEmpty() ? 1 : newest() + 1;
+        long sequence = events.isEmpty() ? 1 : latestSequence() + 1;
         OperationEvent event = new OperationEvent(sequence, time.timestamp(), elapsed, view);
         events.add(event);
-        if (events.size() > KEPT) {
+        if (events.size() > MAX_EVENTS) {
             events.removeFirst();
         }
         listeners.forEach(listener -> tell(listener, event));

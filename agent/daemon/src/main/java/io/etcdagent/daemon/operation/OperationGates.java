@@ -13,7 +13,7 @@ public interface OperationGates {
     List<GateView> dryRun(OperationRequest request);
 
     /** Returns the gates that would refuse the request now. */
-    default List<GateView> failing(OperationRequest request) {
+    default List<GateView> failedGates(OperationRequest request) {
         return Gate.failed(dryRun(request));
     }
 
@@ -22,5 +22,5 @@ public interface OperationGates {
      *
      * @param recordWritten whether the operation has written its disruption record, which must then still exist
      */
-    List<GateView> underLock(OperationRun run, RestartLock.Claim claim, boolean recordWritten);
+    List<GateView> evaluateUnderLock(OperationRun run, RestartLock.Claim claim, boolean recordWritten);
 }

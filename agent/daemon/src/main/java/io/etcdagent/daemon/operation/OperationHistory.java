@@ -26,7 +26,7 @@ import org.slf4j.LoggerFactory;
 /**
  * Keeps this node's operations and their idempotency keys on disk, one file each, so that the agent still knows them
  * after a restart. This only serves to list them and to recognize repeated requests. What has to be finished is in the
- * {@link Journal}.
+ * {@link OperationStore}.
  *
  * <p>A separate thread writes the events, so that neither an operation nor its followers wait for a disk that hangs. If
  * they cannot be written, that is only logged.
@@ -46,7 +46,7 @@ public final class OperationHistory implements AutoCloseable {
      * @param events the newest events, in order; never empty
      */
     @Json
-    public record Saved(@Nullable IdempotencyKey key, List<OperationEvent> events) {}
+    public record SavedOperation(@Nullable IdempotencyKey key, List<OperationEvent> events) {}
 
     private final Path directory;
     private final Time time;
@@ -72,7 +72,7 @@ public final class OperationHistory implements AutoCloseable {
     }
 
     /** The operations that can be read, newest first; the others are logged. */
-    List<Saved> read() {
+    List<SavedOperation> read() {
         if (!Files.isDirectory(directory)) {
             return List.of();
         }
@@ -88,9 +88,9 @@ public final class OperationHistory implements AutoCloseable {
         }
     }
 
-    private Optional<Saved> read(Path file) {
+    private Optional<SavedOperation> read(Path file) {
         try {
-            return Optional.of(VersionedJson.read(Files.readString(file), Saved.class, file.toString()));
+            return Optional.of(VersionedJson.read(Files.readString(file), SavedOperation.class, file.toString()));
         } catch (IOException | CoordinationException e) {
             log.warn("an earlier operation is skipped: {}: {}", file, e.getMessage());
             return Optional.empty();
@@ -109,7 +109,7 @@ public final class OperationHistory implements AutoCloseable {
     /** Saves the future events of an operation that is already saved. */
     void saveFutureEvents(OperationEvents events, Optional<IdempotencyKey> key) {
         String id = events.view().id();
-        events.listen(events.newest(), event -> change(id, () -> write(events, key)));
+        events.subscribe(events.latestSequence(), event -> change(id, () -> write(events, key)));
     }
 
     void remove(String operation) {
@@ -151,7 +151,8 @@ public final class OperationHistory implements AutoCloseable {
         Path file = file(events.view().id());
         try {
             Files.createDirectories(directory);
-            new AtomicFile(file).write(VersionedJson.write(new Saved(key.orElse(null), events.kept())));
+            new AtomicFile(file)
+                    .write(VersionedJson.write(new SavedOperation(key.orElse(null), events.retainedEvents())));
             failing = false;
         } catch (IOException e) {
             if (!failing) {
@@ -185,23 +186,24 @@ public final class OperationHistory implements AutoCloseable {
      * @param operation the state that was saved last, still running
      * @return {@link OperationState#RUNNING} while it is not finished
      */
-    static OperationResult outcome(OperationView operation, Optional<JournalEntry> entry, PendingWork pending) {
-        if (entry.filter(last -> last.operation().equals(operation.id())).isEmpty()) {
+    static OperationResult resultAfterAgentRestart(
+            OperationView operation, Optional<OperationCheckpoint> entry, PendingWork pending) {
+        if (entry.filter(last -> last.operationId().equals(operation.id())).isEmpty()) {
             return OperationResult.of(
                     OperationState.FAILED,
                     "the agent was restarted, and the result could not be saved; see: journalctl -u etcd-agent | grep "
                             + operation.id());
         }
-        JournalEntry last = entry.get();
-        if (last.failedVerification()) {
+        OperationCheckpoint last = entry.get();
+        if (last.hasFailedVerification()) {
             return OperationResult.of(
                     OperationState.FAILED,
-                    last.running()
+                    last.isRunning()
                             ? pending.words()
                             : "the member came back to other members or with older data than it left; run: etcd-agentctl diagnose");
         }
-        if (last.running()) {
-            return last.kind().lastsUntilStart() && pending instanceof PendingWork.StoppedOnPurpose stopped
+        if (last.isRunning()) {
+            return last.kind().lastsUntilStart() && pending instanceof PendingWork.Maintenance stopped
                     ? OperationResult.of(OperationState.SUCCEEDED, stopped.words())
                     : OperationResult.of(
                             OperationState.RUNNING,
@@ -211,7 +213,7 @@ public final class OperationHistory implements AutoCloseable {
         if (last.state() != OperationState.FAILED) {
             return OperationResult.of(
                     last.state(),
-                    last.reboots() && last.state() == OperationState.SUCCEEDED
+                    last.isReboot() && last.state() == OperationState.SUCCEEDED
                             ? "the host was rebooted, and " + operation.memberName() + " (" + operation.memberId()
                                     + ") is healthy again"
                             : "it ended before the agent was restarted");

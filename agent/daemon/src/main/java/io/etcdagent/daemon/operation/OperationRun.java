@@ -47,29 +47,29 @@ public final class OperationRun {
     }
 
     /** A call that may take long and has its own deadline. */
-    public interface Call<X extends Exception> {
+    public interface BlockingCall<X extends Exception> {
         void run() throws X;
     }
 
     /** Removes what an operation has set up. */
-    public interface CleanUp {
+    public interface CleanupAction {
         void run() throws UnitException, CoordinationException;
     }
 
     private final OperationRequest request;
-    private final Duration patience;
+    private final Duration gateTimeout;
     private final Dependencies deps;
     private final OperationEvents events;
     private final RescueTimerRenewal timerRenewal;
     private final AtomicReference<Stage> stage;
     private final Time.Signal cancelled;
-    private volatile Runnable whenCancelled = () -> {};
+    private volatile Runnable cancelCallback = () -> {};
 
     private LocalNode node;
-    private JournalEntry entry;
+    private OperationCheckpoint checkpoint;
 
     /** The unfinished earlier operation in the journal, if there is one; read when the first phase begins. */
-    private Optional<JournalEntry> earlier = Optional.empty();
+    private Optional<OperationCheckpoint> earlier = Optional.empty();
 
     private boolean earlierKnown;
 
@@ -85,50 +85,51 @@ public final class OperationRun {
     /**
      * Does nothing yet.
      *
-     * @param entry the entry of a new operation, or of one that an earlier process of this agent left past its point of
+     * @param checkpoint the entry of a new operation, or of one that an earlier process of this agent left past its point of
      *     no return
-     * @param patience how long to wait for a closed gate before the request is refused
+     * @param gateTimeout how long to wait for a closed gate before the request is refused
      */
     OperationRun(
-            JournalEntry entry,
+            OperationCheckpoint checkpoint,
             OperationRequest request,
-            Duration patience,
+            Duration gateTimeout,
             LocalNode node,
             OperationEvents events,
             Dependencies deps) {
         this.request = request;
-        this.patience = patience;
+        this.gateTimeout = gateTimeout;
         this.deps = deps;
         this.events = events;
         this.timerRenewal = new RescueTimerRenewal(deps.unit(), deps.time());
         // If a start could be cancelled, its member would stay down.
-        boolean onlyForward = request.dryRun() || request.kind() == OperationKind.START || entry.replacesMember();
+        boolean onlyForward =
+                request.dryRun() || request.kind() == OperationKind.START || checkpoint.isCommittedReplacement();
         this.stage = new AtomicReference<>(onlyForward ? Stage.COMMITTED : Stage.CANCELLABLE);
         this.cancelled = deps.time().signal();
         this.node = node;
-        this.entry = entry;
-        if (entry.replacesMember()) {
+        this.checkpoint = checkpoint;
+        if (checkpoint.isCommittedReplacement()) {
             // The journal holds this very operation, which a rebuild may still undo.
-            earlier = Optional.ofNullable(entry.earlier());
+            earlier = Optional.ofNullable(checkpoint.previous());
             earlierKnown = true;
         }
     }
 
     /** The current time in whole seconds, for messages and for file names. */
-    public static Instant seconds(Time time) {
+    public static Instant nowInSeconds(Time time) {
         return time.now().truncatedTo(ChronoUnit.SECONDS);
     }
 
     public String id() {
-        return entry.operation();
+        return checkpoint.operationId();
     }
 
     public OperationRequest request() {
         return request;
     }
 
-    Duration patience() {
-        return patience;
+    Duration gateTimeout() {
+        return gateTimeout;
     }
 
     /** The phrase for an operation that ends before its point of no return. */
@@ -148,21 +149,21 @@ public final class OperationRun {
         return events;
     }
 
-    public void say(String message) {
-        events.say(message);
+    public void reportProgress(String message) {
+        events.reportProgress(message);
     }
 
     public RescueTimerRenewal timerRenewal() {
         return timerRenewal;
     }
 
-    public JournalEntry entry() {
-        return entry;
+    public OperationCheckpoint checkpoint() {
+        return checkpoint;
     }
 
     /** Changes the checkpoint in memory. The change is saved with the next phase. */
-    public void updateCheckpoint(UnaryOperator<JournalEntry> change) {
-        entry = change.apply(entry);
+    public void updateCheckpoint(UnaryOperator<OperationCheckpoint> change) {
+        checkpoint = change.apply(checkpoint);
     }
 
     // ---- cancelled or committed ----
@@ -171,25 +172,25 @@ public final class OperationRun {
      * Cancels the operation; false if it is too late, or if it can never be cancelled. May be called from any thread.
      */
     boolean cancel() {
-        boolean done = stage.compareAndSet(Stage.CANCELLABLE, Stage.CANCELLED) || isCancelled();
+        boolean done = stage.compareAndSet(Stage.CANCELLABLE, Stage.CANCELLED) || isCanceled();
         if (done) {
             cancelled.raise();
-            whenCancelled.run();
+            cancelCallback.run();
         }
         return done;
     }
 
-    void whenCancelled(Runnable wake) {
-        whenCancelled = wake;
+    void onCancel(Runnable wake) {
+        cancelCallback = wake;
     }
 
-    boolean isCancelled() {
+    boolean isCanceled() {
         return stage.get() == Stage.CANCELLED;
     }
 
     /** Passes the point of no return, unless the operation was cancelled before. */
     public void commit() throws OperationAbortedException {
-        if (!stage.compareAndSet(Stage.CANCELLABLE, Stage.COMMITTED) && isCancelled()) {
+        if (!stage.compareAndSet(Stage.CANCELLABLE, Stage.COMMITTED) && isCanceled()) {
             throw OperationAbortedException.canceled();
         }
     }
@@ -197,14 +198,14 @@ public final class OperationRun {
     // ---- waiting ----
 
     /** Waits before the next look; returns at once if the operation is cancelled. */
-    public void pause(Duration duration) throws InterruptedException {
-        events.stillRunning();
+    public void sleep(Duration duration) throws InterruptedException {
+        events.recordHeartbeat();
         cancelled.await(duration);
     }
 
     /** Returns a poller that reports progress between attempts, and stops sleeping if the operation is canceled. */
     public Poller poller(Duration interval) {
-        return Poller.of(this::pause, interval);
+        return Poller.of(this::sleep, interval);
     }
 
     /**
@@ -213,7 +214,8 @@ public final class OperationRun {
      *
      * @param what the thread's name
      */
-    public <X extends Exception> void call(String what, Call<X> call) throws X, InterruptedException {
+    public <X extends Exception> void callWithHeartbeat(String what, BlockingCall<X> call)
+            throws X, InterruptedException {
         Time.Signal over = deps.time().signal();
         FutureTask<Void> task =
                 new FutureTask<>(() -> {
@@ -228,8 +230,8 @@ public final class OperationRun {
         deps.time().start(what, task);
         while (!task.isDone()) {
             over.await(BEAT_EVERY);
-            events.stillRunning();
-            timerRenewal.renew();
+            events.recordHeartbeat();
+            timerRenewal.renewIfDue();
         }
         try {
             task.get();
@@ -247,51 +249,51 @@ public final class OperationRun {
     // ---- phases ----
 
     /** Begins a phase before the point of no return. If the journal cannot be written, the operation ends. */
-    public void begin(Phase phase, String message) throws OperationAbortedException {
-        if (isCancelled()) {
+    public void enterPhase(Phase phase, String message) throws OperationAbortedException {
+        if (isCanceled()) {
             throw OperationAbortedException.canceled();
         }
         if (request.kind().makesNewMember() && phase.compareTo(Phase.STOP) <= 0) {
             // Unlike a restart, these begin on a member that may be down, and must leave it so if they are undone.
-            entry = entry.withBaseline(entry.baselineOrNone().withUnit(unitState()));
+            checkpoint = checkpoint.withBaseline(checkpoint.baselineOrNone().withUnit(unitState()));
         }
-        entry = entry.at(phase);
+        checkpoint = checkpoint.withPhase(phase);
         try {
             deps.journal().write(withEarlier());
             if (ownRecord().isPresent()) {
                 record = Optional.of(deps.record().advance(record.get(), phase));
             }
-        } catch (JournalException | CoordinationException e) {
+        } catch (OperationStoreException | CoordinationException e) {
             throw OperationAbortedException.failed(e);
         }
-        events.enter(phase, message);
+        events.enterPhase(phase, message);
     }
 
-    private JournalEntry withEarlier() throws JournalException {
+    private OperationCheckpoint withEarlier() throws OperationStoreException {
         if (!earlierKnown) {
-            earlier = deps.journal().read().flatMap(JournalEntry::unfinished);
+            earlier = deps.journal().read().flatMap(OperationCheckpoint::findUnfinished);
             earlierKnown = true;
         }
-        return entry.after(earlier);
+        return checkpoint.withPrevious(earlier);
     }
 
     /** Begins a phase after the point of no return, even if the journal cannot be written. */
-    public void goOn(Phase phase, String message) {
-        entry = entry.at(phase);
-        deps.journal().writeIfPossible(entry);
+    public void advance(Phase phase, String message) {
+        checkpoint = checkpoint.withPhase(phase);
+        deps.journal().tryWrite(checkpoint);
         advanceRecord(phase);
-        events.enter(phase, message);
+        events.enterPhase(phase, message);
     }
 
     /**
      * Begins a phase after the point of no return, but only once it is in the journal: without that, a restarted agent
      * would do the wrong thing.
      */
-    public void goOnOnceWritten(Phase phase, String message) throws JournalException {
-        deps.journal().write(entry.at(phase));
-        entry = entry.at(phase);
+    public void advanceDurably(Phase phase, String message) throws OperationStoreException {
+        deps.journal().write(checkpoint.withPhase(phase));
+        checkpoint = checkpoint.withPhase(phase);
         advanceRecord(phase);
-        events.enter(phase, message);
+        events.enterPhase(phase, message);
     }
 
     private void advanceRecord(Phase phase) {
@@ -307,8 +309,8 @@ public final class OperationRun {
     }
 
     /** Remembers which run of etcd is to be stopped; saved with the next phase. */
-    public void rememberInvocation() throws OperationAbortedException {
-        entry = entry.before(unitState().invocationId());
+    public void recordInvocationId() throws OperationAbortedException {
+        checkpoint = checkpoint.withPreviousInvocationId(unitState().invocationId());
     }
 
     private UnitState unitState() throws OperationAbortedException {
@@ -321,7 +323,7 @@ public final class OperationRun {
 
     /** Records the members and the commit index that the verification must find again; saved with the next phase. */
     void recordBaseline(ClusterView cluster) {
-        entry = entry.withBaseline(entry.baselineOrNone().withCluster(cluster));
+        checkpoint = checkpoint.withBaseline(checkpoint.baselineOrNone().withCluster(cluster));
     }
 
     /** Like {@link #recordBaseline}, for a start: the stop that it ends may have seen a higher commit index. */
@@ -329,9 +331,9 @@ public final class OperationRun {
         try {
             deps.journal()
                     .read()
-                    .filter(stop -> stop.running() && stop.clusterId().equals(entry.clusterId()))
-                    .ifPresent(stop -> entry = entry.withBaseline(stop.baselineOrNone()));
-        } catch (JournalException e) {
+                    .filter(stop -> stop.isRunning() && stop.clusterId().equals(checkpoint.clusterId()))
+                    .ifPresent(stop -> checkpoint = checkpoint.withBaseline(stop.baselineOrNone()));
+        } catch (OperationStoreException e) {
             log.warn("{}", e.getMessage());
         }
         recordBaseline(cluster);
@@ -339,8 +341,8 @@ public final class OperationRun {
 
     /** Ends the operation with etcd down, because its start would do harm. The record stays. */
     OperationResult holdDown(HarmfulStartException cause, String problem) {
-        entry = entry.at(Phase.START).withHeldDown(cause.getMessage());
-        deps.journal().writeIfPossible(entry);
+        checkpoint = checkpoint.withPhase(Phase.START).withHoldDownReason(cause.getMessage());
+        deps.journal().tryWrite(checkpoint);
         timerRenewal.disarm();
         advanceRecord(Phase.START);
         return OperationResult.unfinished(Notice.of(
@@ -365,15 +367,15 @@ public final class OperationRun {
     Disruption disruption() {
         return new Disruption(
                 id(),
-                entry.kind(),
+                checkpoint.kind(),
                 node.cluster().hex(),
                 node.member().hex(),
                 node.memberName(),
                 node.host(),
-                entry.phase(),
-                entry.reason(),
-                entry.requestedBy(),
-                seconds(deps.time()).toString());
+                checkpoint.phase(),
+                checkpoint.reason(),
+                checkpoint.requestedBy(),
+                nowInSeconds(deps.time()).toString());
     }
 
     /**
@@ -384,7 +386,7 @@ public final class OperationRun {
         record = deps.record()
                 .read()
                 .filter(standing ->
-                        isOurs(standing) || standing.disruption().memberId().equals(entry.memberId()));
+                        isOurs(standing) || standing.disruption().memberId().equals(checkpoint.memberId()));
         return record.map(DisruptionRecord.StoredDisruption::disruption);
     }
 
@@ -398,7 +400,7 @@ public final class OperationRun {
      * Notes that this node has another member from now on. Updates the record, so that the other agents see who is
      * joining. If that fails, the record still names this operation.
      */
-    public void becomes(MemberId newMember) {
+    public void switchToMember(MemberId newMember) {
         setMember(newMember);
         try {
             if (record.isPresent()) {
@@ -436,8 +438,8 @@ public final class OperationRun {
      * or to the record. Then neither an undo nor the rescue timer may start it.
      */
     public boolean wasKeptDown() {
-        return entry.baselineOrNone().unitDown()
-                || earlier.filter(JournalEntry::keepsDown).isPresent()
+        return checkpoint.baselineOrNone().unitDown()
+                || earlier.filter(OperationCheckpoint::keepsMemberDown).isPresent()
                 || record.map(DisruptionRecord.StoredDisruption::disruption)
                         .filter(Disruption::keepsMemberDown)
                         .isPresent();
@@ -456,11 +458,11 @@ public final class OperationRun {
 
     /**
      * Ends the operation before it has changed anything. What cannot be undone now is left to {@link CrashRecovery}.
-     * Must be called before {@link SafeStop#leaveQueue}, or the next operation in the queue finds the record of one
+     * Must be called before {@link SafeStop#releaseLock}, or the next operation in the queue finds the record of one
      * that has ended.
      */
     public OperationResult undo(OperationAbortedException reason) {
-        timerRenewal.undo();
+        timerRenewal.disarmIfStarted();
         OperationResult result = reason.toResult(request.kind());
         if (recordTried) {
             try {
@@ -471,8 +473,8 @@ public final class OperationRun {
             }
         }
         try {
-            deps.journal().write(withEarlier().undone(result.state()));
-        } catch (JournalException e) {
+            deps.journal().write(withEarlier().afterUndo(result.state()));
+        } catch (OperationStoreException e) {
             result = result.withPendingCleanup(e.getMessage());
         }
         return result;
@@ -484,18 +486,18 @@ public final class OperationRun {
      *
      * @param result how it ends if all can be removed
      */
-    public OperationResult finish(String message, CleanUp cleanUp, OperationResult result) {
-        entry = entry.at(Phase.CLEANUP);
-        deps.journal().writeIfPossible(entry);
+    public OperationResult finish(String message, CleanupAction cleanUp, OperationResult result) {
+        checkpoint = checkpoint.withPhase(Phase.CLEANUP);
+        deps.journal().tryWrite(checkpoint);
         // The record is not updated, because it is removed now.
-        events.enter(Phase.CLEANUP, message);
+        events.enterPhase(Phase.CLEANUP, message);
         try {
             cleanUp.run();
         } catch (UnitException | CoordinationException e) {
             return result.withPendingCleanup("cleanup failed; this agent keeps trying: " + e.getMessage());
         }
-        entry = entry.ended(result.state());
-        deps.journal().writeIfPossible(entry);
+        checkpoint = checkpoint.withState(result.state());
+        deps.journal().tryWrite(checkpoint);
         return result;
     }
 }

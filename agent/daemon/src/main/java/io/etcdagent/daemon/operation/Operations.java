@@ -1,6 +1,6 @@
 package io.etcdagent.daemon.operation;
 
-import io.etcdagent.daemon.operation.RequestRefused.Why;
+import io.etcdagent.daemon.operation.RequestRefusedException.Reason;
 import io.etcdagent.daemon.time.Deadline;
 import io.etcdagent.daemon.time.Heartbeat;
 import io.etcdagent.daemon.time.Time;
@@ -90,8 +90,8 @@ public final class Operations implements AutoCloseable {
     private Optional<Accepted> current = Optional.empty();
     private Optional<Accepted> toBegin = Optional.empty();
     private PendingWork pending =
-            new PendingWork.Unfinished("this agent has just started and is checking for unfinished operations");
-    private boolean looked;
+            new PendingWork.Cleanup("this agent has just started and is checking for unfinished operations");
+    private boolean pendingWorkChecked;
     private boolean closed;
     private Optional<Time.Worker> worker = Optional.empty();
 
@@ -119,7 +119,7 @@ public final class Operations implements AutoCloseable {
         this.crashRecovery = new CrashRecovery(deps, procedures, pulse);
         this.knowsItsMember = time.after(KNOWS_ITS_MEMBER_WITHIN);
         this.news = time.signal();
-        for (OperationHistory.Saved saved : history.read()) {
+        for (OperationHistory.SavedOperation saved : history.read()) {
             OperationEvents events = new OperationEvents(saved.events(), pulse, time);
             Optional<IdempotencyKey> key = Optional.ofNullable(saved.key());
             history.saveFutureEvents(events, key);
@@ -148,9 +148,9 @@ public final class Operations implements AutoCloseable {
      */
     public OperationView submit(
             OperationRequest request, String requestedBy, Duration patience, Optional<IdempotencyKey> key)
-            throws RequestRefused {
+            throws RequestRefusedException {
         awaitReady();
-        Optional<OperationView> known = under(key);
+        Optional<OperationView> known = findByKey(key);
         if (known.isPresent()) {
             return known.get();
         }
@@ -158,7 +158,7 @@ public final class Operations implements AutoCloseable {
         Accepted accepted;
         synchronized (this) {
             // Another attempt at the same request may have been accepted in between.
-            known = under(key);
+            known = findByKey(key);
             if (known.isPresent()) {
                 return known.get();
             }
@@ -176,33 +176,34 @@ public final class Operations implements AutoCloseable {
 
     private Accepted accept(
             OperationRequest request, String requestedBy, Duration patience, Optional<IdempotencyKey> key)
-            throws RequestRefused {
+            throws RequestRefusedException {
         if (closed) {
-            throw new RequestRefused(Why.NOT_READY, "this agent is shutting down");
+            throw new RequestRefusedException(Reason.NOT_READY, "this agent is shutting down");
         }
         OperationKind kind = request.kind();
         LocalNode node = procedures
                 .get(kind)
                 .localNode()
                 .orElseThrow(
-                        () -> new RequestRefused(
-                                Why.NOT_READY,
+                        () -> new RequestRefusedException(
+                                Reason.NOT_READY,
                                 "The local etcd has not responded yet, so its member ID is unknown. Run: etcd-agentctl diagnose"));
         refuseWhileBusy(kind);
-        boolean memberAway = pending instanceof PendingWork.NotBack || pending instanceof PendingWork.MemberUnknown;
+        boolean memberAway =
+                pending instanceof PendingWork.MemberUnhealthy || pending instanceof PendingWork.MemberUnknown;
         if (memberAway && !kind.makesNewMember()) {
-            throw new RequestRefused(Why.CONFLICT, "no operation can start yet: " + pending.words());
+            throw new RequestRefusedException(Reason.CONFLICT, "no operation can start yet: " + pending.words());
         }
-        JournalEntry entry = JournalEntry.of(
+        OperationCheckpoint entry = OperationCheckpoint.of(
                 newId(time.now()),
                 request,
                 requestedBy,
                 node,
                 deps.bootId(),
-                OperationRun.seconds(time).toString());
+                OperationRun.nowInSeconds(time).toString());
         OperationEvents events = new OperationEvents(entry, node.memberName(), pulse, time);
         if (!request.dryRun()) {
-            events.listen(listeners.apply(kind));
+            events.subscribe(listeners.apply(kind));
         }
         Operation operation = operation(new OperationRun(entry, request, patience, node, events, deps));
         Accepted accepted = new Accepted(events, key, Optional.of(operation));
@@ -215,7 +216,7 @@ public final class Operations implements AutoCloseable {
         return STAMP.format(now) + "-" + UUID.randomUUID().toString().substring(0, 8);
     }
 
-    private void refuseIfImpossible(OperationRequest request) throws RequestRefused {
+    private void refuseIfImpossible(OperationRequest request) throws RequestRefusedException {
         deps.gates().refuseIfImpossible(request, procedures.get(request.kind()).overridableGates());
     }
 
@@ -259,37 +260,37 @@ public final class Operations implements AutoCloseable {
     private synchronized boolean isReady() {
         // A member that is kept down is reported from the journal, before the first health check has named it.
         boolean memberUnknown = pending instanceof PendingWork.MemberUnknown
-                || (pending instanceof PendingWork.StoppedOnPurpose
+                || (pending instanceof PendingWork.Maintenance
                         && deps.node().get().isEmpty());
-        return closed || (looked && !memberUnknown);
+        return closed || (pendingWorkChecked && !memberUnknown);
     }
 
     /**
      * Refuses what cannot be accepted now, regardless of the gates: impossible requests, any request while an operation
      * runs or something is unfinished, and most requests for a member that an operator keeps down.
      */
-    public void refuseRegardlessOfGates(OperationRequest request) throws RequestRefused {
+    public void checkAdmissible(OperationRequest request) throws RequestRefusedException {
         refuseIfImpossible(request);
         awaitReady();
         refuseWhileBusy(request.kind());
     }
 
-    private synchronized void refuseWhileBusy(OperationKind kind) throws RequestRefused {
+    private synchronized void refuseWhileBusy(OperationKind kind) throws RequestRefusedException {
         Optional<OperationView> running = current();
         if (running.isPresent()) {
             OperationView busy = running.get();
-            throw new RequestRefused(
-                    Why.CONFLICT,
+            throw new RequestRefusedException(
+                    Reason.CONFLICT,
                     "operation " + busy.id() + " (" + busy.kind().wireName() + ", "
                             + busy.phase().wireName()
                             + ") is running on this node; see: etcd-agentctl operations",
                     ConflictView.of(busy));
         }
-        if (pending instanceof PendingWork.Unfinished) {
-            throw new RequestRefused(Why.CONFLICT, "no operation can start yet: " + pending.words());
+        if (pending instanceof PendingWork.Cleanup) {
+            throw new RequestRefusedException(Reason.CONFLICT, "no operation can start yet: " + pending.words());
         }
-        if (pending instanceof PendingWork.StoppedOnPurpose && kind != OperationKind.START && !kind.makesNewMember()) {
-            throw new RequestRefused(Why.CONFLICT, pending.words());
+        if (pending instanceof PendingWork.Maintenance && kind != OperationKind.START && !kind.makesNewMember()) {
+            throw new RequestRefusedException(Reason.CONFLICT, pending.words());
         }
     }
 
@@ -302,11 +303,11 @@ public final class Operations implements AutoCloseable {
      * The gates that would refuse the request now. Also empty if the request would have to wait for the restart lock,
      * because the gates may have changed by then. Checks the unit and the members, which takes a moment.
      */
-    public List<GateView> closedGates(OperationRequest request) {
+    public List<GateView> failedGates(OperationRequest request) {
         List<GateView> closed = procedures
                 .get(request.kind())
                 .admissionGates()
-                .map(gates -> gates.failing(request))
+                .map(gates -> gates.failedGates(request))
                 .orElse(List.of());
         boolean waitsForItsTurn = closed.stream().anyMatch(gate -> gate.is(GateId.LOCK_HELD))
                 && closed.stream().noneMatch(gate -> gate.is(GateId.CLUSTER_REACHABLE));
@@ -318,13 +319,13 @@ public final class Operations implements AutoCloseable {
     /**
      * The operation that was accepted with this key.
      *
-     * @throws RequestRefused if the key belongs to a different request
+     * @throws RequestRefusedException if the key belongs to a different request
      */
-    public synchronized Optional<OperationView> under(Optional<IdempotencyKey> key) throws RequestRefused {
+    public synchronized Optional<OperationView> findByKey(Optional<IdempotencyKey> key) throws RequestRefusedException {
         for (Accepted known : newestFirst) {
             if (key.isPresent()
                     && known.key().isPresent()
-                    && key.get().repeats(known.key().get(), "operation", ConflictView.of(known.view()))) {
+                    && key.get().isRetryOf(known.key().get(), "operation", ConflictView.of(known.view()))) {
                 return Optional.of(known.view());
             }
         }
@@ -345,8 +346,8 @@ public final class Operations implements AutoCloseable {
     }
 
     /** Whether this agent has checked what its earlier process left unfinished. */
-    public synchronized boolean looked() {
-        return looked;
+    public synchronized boolean hasCheckedPendingWork() {
+        return pendingWorkChecked;
     }
 
     /** What is still to be finished on this node while no operation runs. */
@@ -355,18 +356,18 @@ public final class Operations implements AutoCloseable {
     }
 
     /** How long ago the operations' thread made progress. If that is longer than its longest step, it is stuck. */
-    public Duration silence() {
+    public Duration timeSinceProgress() {
         return pulse.timeSinceProgress();
     }
 
-    public OperationEvents events(String id) throws RequestRefused {
+    public OperationEvents events(String id) throws RequestRefusedException {
         return find(id).events();
     }
 
-    private Accepted find(String id) throws RequestRefused {
+    private Accepted find(String id) throws RequestRefusedException {
         return known(id)
-                .orElseThrow(() -> new RequestRefused(
-                        Why.NOT_FOUND, "this agent knows no operation " + id + "; see: etcd-agentctl operations"));
+                .orElseThrow(() -> new RequestRefusedException(
+                        Reason.NOT_FOUND, "this agent knows no operation " + id + "; see: etcd-agentctl operations"));
     }
 
     private synchronized Optional<Accepted> known(String id) {
@@ -374,7 +375,7 @@ public final class Operations implements AutoCloseable {
     }
 
     /** Cancels an operation that has not stopped anything yet. */
-    public OperationView cancel(String id) throws RequestRefused {
+    public OperationView cancel(String id) throws RequestRefusedException {
         Accepted known = find(id);
         OperationView view = known.view();
         if (view.state() == OperationState.CANCELED) {
@@ -382,14 +383,14 @@ public final class Operations implements AutoCloseable {
             return view;
         }
         if (view.state() != OperationState.RUNNING) {
-            throw new RequestRefused(
-                    Why.CONFLICT,
+            throw new RequestRefusedException(
+                    Reason.CONFLICT,
                     "operation " + id + " has already ended: " + view.state().wireName(),
                     ConflictView.of(view));
         }
         if (known.operation().filter(operation -> operation.run.cancel()).isEmpty()) {
-            throw new RequestRefused(
-                    Why.CONFLICT,
+            throw new RequestRefusedException(
+                    Reason.CONFLICT,
                     "operation " + id + " is in phase " + view.phase().wireName() + " and can no longer be cancelled",
                     ConflictView.of(view));
         }
@@ -401,9 +402,9 @@ public final class Operations implements AutoCloseable {
      *
      * @return false if the operation is not waiting for an acknowledgement
      */
-    public boolean acknowledge(String id) throws RequestRefused {
+    public boolean acknowledge(String id) throws RequestRefusedException {
         Accepted accepted = find(id);
-        return accepted.events().running()
+        return accepted.events().isRunning()
                 && accepted.operation().map(Operation::acknowledge).orElse(false);
     }
 
@@ -424,7 +425,7 @@ public final class Operations implements AutoCloseable {
                 PendingWork left = pendingWork();
                 news.await(
                         left instanceof PendingWork.None
-                                        || (left instanceof PendingWork.StoppedOnPurpose
+                                        || (left instanceof PendingWork.Maintenance
                                                 && deps.node().get().isPresent())
                                 ? LOOK_EVERY
                                 : LOOK_AGAIN_SOON);
@@ -452,16 +453,16 @@ public final class Operations implements AutoCloseable {
             replaceAgain = result.unfinished() && request.kind().makesNewMember()
                     ? Optional.of(time.after(REPLACE_AGAIN))
                     : Optional.empty();
-            if (operation.run.entry().heldDown() != null) {
+            if (operation.run.checkpoint().holdDownReason() != null) {
                 // Before the caller gets the result, so that the start that it advises is accepted.
                 finishPendingWork();
             } else if (result.unfinished()) {
-                found(new PendingWork.Unfinished(
+                found(new PendingWork.Cleanup(
                         "operation " + operation.run.id() + " is not finished: " + result.message()));
             } else if (result.state() == OperationState.SUCCEEDED && changesWhatIsPending(request)) {
                 finishPendingWork();
             }
-            accepted.events().end(result);
+            accepted.events().complete(result);
         } finally {
             synchronized (this) {
                 // The next one may have been accepted already.
@@ -491,18 +492,18 @@ public final class Operations implements AutoCloseable {
     private void finishPendingWork() throws InterruptedException {
         PendingWork left;
         try {
-            Optional<JournalEntry> replacement = unfinishedReplacement();
+            Optional<OperationCheckpoint> replacement = unfinishedReplacement();
             if (replacement.isPresent()) {
                 if (replaceAgain.filter(moment -> !moment.isExpired()).isEmpty()) {
                     resumeRecovery(replacement.get());
                 }
                 return;
             }
-            left = crashRecovery.pass(deps.node().get());
+            left = crashRecovery.reconcile(deps.node().get());
             endInterrupted(left);
         } catch (RuntimeException e) {
             log.error("crash recovery failed with an internal error", e);
-            left = new PendingWork.Unfinished("an internal error; see the agent's log: " + e);
+            left = new PendingWork.Cleanup("an internal error; see the agent's log: " + e);
         }
         tell(left);
         found(left);
@@ -510,21 +511,21 @@ public final class Operations implements AutoCloseable {
 
     private synchronized void found(PendingWork left) {
         pending = left;
-        looked = true;
+        pendingWorkChecked = true;
     }
 
-    private Optional<JournalEntry> unfinishedReplacement() {
+    private Optional<OperationCheckpoint> unfinishedReplacement() {
         try {
-            return deps.journal().read().filter(JournalEntry::replacesMember);
-        } catch (JournalException e) {
+            return deps.journal().read().filter(OperationCheckpoint::isCommittedReplacement);
+        } catch (OperationStoreException e) {
             // Crash recovery reports that.
             return Optional.empty();
         }
     }
 
     /** Continues an interrupted recovery under its old ID, so that its followers see the rest of it. */
-    private void resumeRecovery(JournalEntry entry) {
-        Optional<PendingWork> waits = crashRecovery.obstacleTo(entry);
+    private void resumeRecovery(OperationCheckpoint entry) {
+        Optional<PendingWork> waits = crashRecovery.prepareResume(entry);
         if (waits.isPresent()) {
             replaceAgain = Optional.of(time.after(REPLACE_AGAIN));
             tell(waits.get());
@@ -532,11 +533,11 @@ public final class Operations implements AutoCloseable {
             return;
         }
         // From here on no request is accepted. One that was accepted while this looked for a quorum comes first.
-        found(new PendingWork.Unfinished("recovery " + entry.operation() + " is being resumed"));
+        found(new PendingWork.Cleanup("recovery " + entry.operationId() + " is being resumed"));
         if (current().isPresent()) {
             return;
         }
-        Optional<Accepted> before = known(entry.operation());
+        Optional<Accepted> before = known(entry.operationId());
         LocalNode dead = procedures.getResumable(entry.kind()).resumedNode(entry);
         OperationEvents events = before.map(Accepted::events)
                 .orElseGet(() -> new OperationEvents(entry, dead.memberName(), pulse, time));
@@ -544,7 +545,7 @@ public final class Operations implements AutoCloseable {
             history.add(events, Optional.empty());
         }
         if (before.flatMap(Accepted::operation).isEmpty()) {
-            events.listen(listeners.apply(entry.kind()));
+            events.subscribe(listeners.apply(entry.kind()));
         }
         OperationRequest request = OperationRequest.of(entry.kind()).withOverrides(entry.overrides());
         OperationRun run = new OperationRun(entry, request, Duration.ZERO, dead, events, deps);
@@ -559,21 +560,21 @@ public final class Operations implements AutoCloseable {
         synchronized (this) {
             interrupted = newestFirst.stream()
                     .filter(known ->
-                            known.operation().isEmpty() && known.events().running())
+                            known.operation().isEmpty() && known.events().isRunning())
                     .toList();
         }
         if (interrupted.isEmpty()) {
             return;
         }
-        Optional<JournalEntry> entry;
+        Optional<OperationCheckpoint> entry;
         try {
             entry = deps.journal().read();
-        } catch (JournalException e) {
+        } catch (OperationStoreException e) {
             // Crash recovery reports that. Until the journal can be read, nobody knows.
             return;
         }
         for (Accepted known : interrupted) {
-            known.events().end(OperationHistory.outcome(known.view(), entry, left));
+            known.events().complete(OperationHistory.resultAfterAgentRestart(known.view(), entry, left));
         }
     }
 
@@ -581,7 +582,7 @@ public final class Operations implements AutoCloseable {
     private void tell(PendingWork left) {
         if (left instanceof PendingWork.None) {
             tellAgain = Optional.empty();
-        } else if (!looked() && !(left instanceof PendingWork.StoppedOnPurpose)) {
+        } else if (!hasCheckedPendingWork() && !(left instanceof PendingWork.Maintenance)) {
             // This agent has just started and its member has not answered yet; the next look is soon.
             return;
         } else if (tellAgain.filter(moment -> !moment.isExpired()).isEmpty()) {

@@ -26,15 +26,15 @@ public sealed interface PendingWork {
     }
 
     /** Something is being finished, or cannot be finished yet; until then no request is accepted. */
-    record Unfinished(String words) implements PendingWork {}
+    record Cleanup(String words) implements PendingWork {}
 
     /**
      * The member is not healthy after an operation, or its recovery waits for a quorum. The agent keeps trying, and
      * accepts only a recovery or a rebuild.
      */
-    record NotBack(String words) implements PendingWork {}
+    record MemberUnhealthy(String words) implements PendingWork {}
 
     /** An explicit stop or a harmful start keeps the member down, or a reboot may; only a start, a recovery or a rebuild is
      * accepted. */
-    record StoppedOnPurpose(String words) implements PendingWork {}
+    record Maintenance(String words) implements PendingWork {}
 }

@@ -21,14 +21,14 @@ final class RebootLockOperation extends Operation {
     @Override
     protected OperationResult run() throws InterruptedException {
         try {
-            stop.joinQueue();
+            stop.acquireLock();
             stop.awaitGates();
             stop.transferLeadership();
             stop.writeRecord();
             stop.recheckAndCommit();
             // Written to the journal before the caller gets an answer, because the agent must find it there after the
             // reboot.
-            run.begin(Phase.HOOK, "the host may be rebooted");
+            run.enterPhase(Phase.HOOK, "the host may be rebooted");
             return OperationResult.of(
                     OperationState.SUCCEEDED,
                     "you can reboot the host of " + run.node().label()
@@ -37,7 +37,7 @@ final class RebootLockOperation extends Operation {
         } catch (OperationAbortedException e) {
             return run.undo(e);
         } finally {
-            stop.leaveQueue();
+            stop.releaseLock();
         }
     }
 }

@@ -26,13 +26,13 @@ public final class RescueTimerRenewal {
     }
 
     /** Notes that the caller is arming the timer. */
-    void armed() {
+    void markArmed() {
         next = Optional.of(time.after(EVERY));
     }
 
     /** Arms the timer now, even if it is armed already. */
     public void arm() {
-        armed();
+        markArmed();
         try {
             unit.rescueTimer().arm();
         } catch (UnitException e) {
@@ -41,27 +41,27 @@ public final class RescueTimerRenewal {
         }
     }
 
-    /** Arms the timer unless this renewal has begun already. {@link #renew} then keeps it armed. */
-    public void begin() {
+    /** Arms the timer unless this renewal has begun already. {@link #renewIfDue} then keeps it armed. */
+    public void ensureStarted() {
         if (next.isEmpty()) {
             arm();
         }
     }
 
     /** Arms the timer again if a minute has passed. Does nothing before the renewal has begun. */
-    public void renew() {
+    public void renewIfDue() {
         if (next.filter(Deadline::isExpired).isPresent()) {
             arm();
         }
     }
 
-    /** Ends the renewal, so that the next {@link #begin} arms the timer again. */
-    void end() {
+    /** Ends the renewal, so that the next {@link #ensureStarted} arms the timer again. */
+    void reset() {
         next = Optional.empty();
     }
 
     /** Disarms the timer if this renewal has begun. */
-    void undo() {
+    void disarmIfStarted() {
         if (next.isPresent()) {
             disarm();
         }
@@ -69,7 +69,7 @@ public final class RescueTimerRenewal {
 
     /** Disarms the timer if possible. If it stays armed, it only starts an etcd that is already running. */
     public void disarm() {
-        end();
+        reset();
         try {
             unit.rescueTimer().disarm();
         } catch (UnitException e) {

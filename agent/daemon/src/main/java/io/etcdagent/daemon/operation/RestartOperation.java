@@ -17,10 +17,10 @@ final class RestartOperation extends Operation {
     private static final Logger log = LoggerFactory.getLogger(RestartOperation.class);
 
     /** How soon etcd must be stopped after the rescue timer was armed. */
-    static final Duration STOP_WITHIN = Duration.ofMinutes(1);
+    static final Duration MAX_STOP_DELAY = Duration.ofMinutes(1);
 
     /** How long a step may take to end once it is told to. */
-    static final Duration STEP_END_TIMEOUT = Duration.ofSeconds(30);
+    static final Duration HOOK_STOP_TIMEOUT = Duration.ofSeconds(30);
 
     private static final Duration LOOK_AGAIN = Duration.ofMillis(500);
 
@@ -53,24 +53,24 @@ final class RestartOperation extends Operation {
             return needless.get();
         }
         try {
-            stop.joinQueue();
+            stop.acquireLock();
             stop.awaitGates();
             stop.transferLeadership();
-            run.rememberInvocation();
+            run.recordInvocationId();
             stop.writeRecord();
-            stop.armRescueTimer(STOP_WITHIN);
-            run.begin(Phase.STOP, "stopping etcd");
+            stop.armRescueTimer(MAX_STOP_DELAY);
+            run.enterPhase(Phase.STOP, "stopping etcd");
             stop.recheckAndCommit();
             // This was the point of no return.
             String problem = stop.stopEtcd();
             if (problem.isEmpty() && between.isPresent()) {
                 problem = runStep(between.get());
             }
-            return MemberStart.bringBack(run, problem);
+            return MemberStart.startAndVerify(run, problem);
         } catch (OperationAbortedException e) {
             return run.undo(e);
         } finally {
-            stop.leaveQueue();
+            stop.releaseLock();
         }
     }
 
@@ -86,12 +86,12 @@ final class RestartOperation extends Operation {
      * @return what went wrong, empty when nothing did
      */
     private String runStep(String name) throws InterruptedException {
-        run.goOn(Phase.HOOK, "running the step " + name);
+        run.advance(Phase.HOOK, "running the step " + name);
         try {
             Hooks.RunningHook step = deps.steps().start(name);
             // If this agent exits meanwhile, the step goes on: it may be what upgrades the agent.
             Hooks.HookResult ended = awaitEnd(step);
-            step.stop(STEP_END_TIMEOUT);
+            step.stop(HOOK_STOP_TIMEOUT);
             return ended.succeeded() ? "" : "the step " + name + " failed: " + ended.message();
         } catch (UnitException e) {
             return "the step " + name + " did not finish: " + e.getMessage();
@@ -102,7 +102,7 @@ final class RestartOperation extends Operation {
         Deadline deadline = deps.time().after(deps.stepTimeout());
         Duration pause = LOOK_AGAIN.dividedBy(16);
         while (true) {
-            run.timerRenewal().renew();
+            run.timerRenewal().renewIfDue();
             Optional<Hooks.HookResult> ended = endOf(step);
             tellNewLines(step);
             if (ended.isPresent()) {
@@ -116,7 +116,7 @@ final class RestartOperation extends Operation {
                                         : "it is stopped because it took longer than ")
                                 + deps.stepTimeout().toSeconds() + " s");
             }
-            run.pause(pause);
+            run.sleep(pause);
             // A short step should not keep etcd down longer than necessary, and a long one need not be checked all the
             // time.
             pause = pause.compareTo(LOOK_AGAIN) < 0 ? pause.multipliedBy(2) : LOOK_AGAIN;
@@ -146,9 +146,10 @@ final class RestartOperation extends Operation {
         try {
             for (String line : step.readNewLines()) {
                 if (linesTold < MOST_LINES_TOLD) {
-                    run.say(step.name() + ": " + line);
+                    run.reportProgress(step.name() + ": " + line);
                 } else if (linesTold == MOST_LINES_TOLD) {
-                    run.say(step.name() + ": (more than " + MOST_LINES_TOLD + " lines; the rest is not shown)");
+                    run.reportProgress(
+                            step.name() + ": (more than " + MOST_LINES_TOLD + " lines; the rest is not shown)");
                 }
                 linesTold = Math.min(linesTold + 1, MOST_LINES_TOLD + 1);
             }

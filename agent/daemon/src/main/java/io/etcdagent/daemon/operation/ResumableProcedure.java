@@ -10,15 +10,15 @@ import java.util.Optional;
 public interface ResumableProcedure extends Procedure {
 
     /** Returns what an operation past its point of no return is waiting for, or empty if it can be resumed now. */
-    Optional<PendingWork> resumeBlocker(JournalEntry checkpoint);
+    Optional<PendingWork> resumeBlocker(OperationCheckpoint checkpoint);
 
     /** Returns the node on which an interrupted operation is resumed. Its member may no longer exist. */
-    LocalNode resumedNode(JournalEntry checkpoint);
+    LocalNode resumedNode(OperationCheckpoint checkpoint);
 
     /**
      * Cleans up after an operation that ended without changing anything. Does not wait for the member to be healthy.
      *
      * @throws CoordinationException if the disruption record cannot be read or removed
      */
-    void cleanUp(JournalEntry checkpoint) throws CoordinationException, JournalException;
+    void cleanUp(OperationCheckpoint checkpoint) throws CoordinationException, OperationStoreException;
 }

@@ -69,8 +69,8 @@ public final class SafeStop {
     }
 
     /** Joins the queue for the restart lock, and returns when this operation holds it. */
-    public void joinQueue() throws OperationAbortedException, InterruptedException {
-        run.begin(Phase.QUEUE, "requesting the restart lock");
+    public void acquireLock() throws OperationAbortedException, InterruptedException {
+        run.enterPhase(Phase.QUEUE, "requesting the restart lock");
         try {
             takeLock();
         } catch (CoordinationException e) {
@@ -89,19 +89,19 @@ public final class SafeStop {
     private void takeLock() throws OperationAbortedException, CoordinationException, InterruptedException {
         RestartLock.Claim joined = deps.lock().join(run.disruption());
         lock = Optional.of(joined);
-        run.whenCancelled(joined::wake);
+        run.onCancel(joined::wake);
         boolean held = joined.await(new RestartLock.WaitHandler() {
             @Override
             public void onWaitingFor(KeyValue predecessor, int ahead) {
-                run.say("waiting for the restart lock, " + ahead + " ahead in the queue: "
+                run.reportProgress("waiting for the restart lock, " + ahead + " ahead in the queue: "
                         + deps.lock().describe(predecessor));
             }
 
             @Override
             public boolean isCanceled() {
                 // Called at every look at the queue. Waiting counts as progress, however long it takes.
-                run.events().stillRunning();
-                return run.isCancelled();
+                run.events().recordHeartbeat();
+                return run.isCanceled();
             }
         });
         if (!held) {
@@ -110,33 +110,33 @@ public final class SafeStop {
     }
 
     /** Leaves the queue if this operation is in it. Whatever has to be undone must be undone before. */
-    public void leaveQueue() {
+    public void releaseLock() {
         lock.ifPresent(RestartLock.Claim::close);
         lock = Optional.empty();
     }
 
     /** Waits until every gate is open. Refuses when the request's patience is over. */
     public void awaitGates() throws OperationAbortedException, InterruptedException {
-        run.begin(Phase.CHECK, "checking the gates");
-        Deadline patience = deps.time().after(run.patience());
+        run.enterPhase(Phase.CHECK, "checking the gates");
+        Deadline patience = deps.time().after(run.gateTimeout());
         while (true) {
-            List<GateView> gates = operationGates.underLock(run, lock.orElseThrow(), false);
+            List<GateView> gates = operationGates.evaluateUnderLock(run, lock.orElseThrow(), false);
             List<GateView> closed = Gate.failed(gates);
             if (closed.isEmpty()) {
                 List<GateView> overridden = Gate.overridden(gates);
                 if (!overridden.isEmpty()) {
-                    run.say("overriding " + Gate.summary(overridden));
+                    run.reportProgress("overriding " + Gate.summary(overridden));
                 }
                 return;
             }
-            if (run.isCancelled()) {
+            if (run.isCanceled()) {
                 throw OperationAbortedException.canceled();
             }
             if (patience.isExpired()) {
                 throw refusedBy(closed);
             }
-            run.events().waitingFor(closed);
-            run.pause(LOOK_AGAIN);
+            run.events().reportWaiting(closed);
+            run.sleep(LOOK_AGAIN);
         }
     }
 
@@ -151,7 +151,7 @@ public final class SafeStop {
      * @throws OperationAbortedException if leadership was not transferred
      */
     public void transferLeadership() throws OperationAbortedException, InterruptedException {
-        run.begin(Phase.MOVE_LEADER, "making sure that another member leads");
+        run.enterPhase(Phase.MOVE_LEADER, "making sure that another member leads");
         ClusterView cluster = deps.cluster();
         run.recordBaseline(cluster);
         LocalNode node = run.node();
@@ -159,12 +159,12 @@ public final class SafeStop {
                 .filter(MemberObservation::isLeader)
                 .isPresent();
         if (!leads) {
-            run.say(node.label() + " is not the leader; nothing to hand over");
+            run.reportProgress(node.label() + " is not the leader; nothing to hand over");
             return;
         }
-        Optional<MemberObservation> next = newLeader(cluster, node.member());
+        Optional<MemberObservation> next = selectNewLeader(cluster, node.member());
         if (next.isEmpty()) {
-            run.say("no other voter can become the leader; the outage was accepted");
+            run.reportProgress("no other voter can become the leader; the outage was accepted");
             return;
         }
         String label = next.get().member().label();
@@ -176,11 +176,11 @@ public final class SafeStop {
                     + run.nothingDone() + "; try again when the cluster is stable");
         }
         awaitConfirmation(next.get());
-        run.say("leadership transferred to " + label);
+        run.reportProgress("leadership transferred to " + label);
     }
 
     /** The healthy voter, other than the one to be stopped, that has applied most. */
-    static Optional<MemberObservation> newLeader(ClusterView cluster, MemberId stopped) {
+    static Optional<MemberObservation> selectNewLeader(ClusterView cluster, MemberId stopped) {
         return cluster.observations().stream()
                 .filter(other -> !other.member().id().equals(stopped))
                 .filter(other -> !other.member().learner() && other.isHealthy())
@@ -205,7 +205,7 @@ public final class SafeStop {
             } catch (EtcdException e) {
                 last = e.getMessage();
             }
-            run.pause(ASK_LEADER_AGAIN);
+            run.sleep(ASK_LEADER_AGAIN);
         }
         throw OperationAbortedException.failed("leadership was transferred to "
                 + next.member().label()
@@ -215,7 +215,7 @@ public final class SafeStop {
 
     /** Writes the disruption record. From now on nobody else stops anything. */
     public void writeRecord() throws OperationAbortedException {
-        run.begin(Phase.RECORD, "writing the disruption record");
+        run.enterPhase(Phase.RECORD, "writing the disruption record");
         try {
             run.writeRecord(lock.orElseThrow().createKey());
         } catch (CoordinationException e) {
@@ -227,12 +227,12 @@ public final class SafeStop {
      * Writes the record again for an operation past its point of no return, if somebody removed it: the other members
      * must not be stopped now. Waits for the restart lock like any operation.
      */
-    public void writeRecordAnew() throws OperationAbortedException, CoordinationException, InterruptedException {
+    public void restoreRecord() throws OperationAbortedException, CoordinationException, InterruptedException {
         try {
             takeLock();
             run.writeRecord(lock.orElseThrow().createKey());
         } finally {
-            leaveQueue();
+            releaseLock();
         }
     }
 
@@ -242,8 +242,8 @@ public final class SafeStop {
      * @param stopWithin how soon etcd must be stopped: the timer counts from now, and must not elapse before
      */
     public void armRescueTimer(Duration stopWithin) throws OperationAbortedException {
-        run.begin(Phase.ARM_TIMER, deps.unit().rescueTimer().description());
-        run.timerRenewal().armed();
+        run.enterPhase(Phase.ARM_TIMER, deps.unit().rescueTimer().description());
+        run.timerRenewal().markArmed();
         stopBy = Optional.of(deps.time().after(stopWithin));
         try {
             deps.unit().rescueTimer().arm();
@@ -255,7 +255,7 @@ public final class SafeStop {
 
     /** Disarms the rescue timer: if an earlier operation left it armed, it would start an etcd that must stay down. */
     void disarmRescueTimer() throws OperationAbortedException {
-        run.begin(Phase.ARM_TIMER, "disarming the rescue timer, so that etcd stays down");
+        run.enterPhase(Phase.ARM_TIMER, "disarming the rescue timer, so that etcd stays down");
         try {
             deps.unit().rescueTimer().disarm();
         } catch (UnitException e) {
@@ -266,7 +266,7 @@ public final class SafeStop {
     /** Checks every gate again, now that the record is written. */
     public void recheck() throws OperationAbortedException {
         evidenceUntil = Optional.of(deps.time().after(EVIDENCE_LASTS));
-        List<GateView> closed = Gate.failed(operationGates.underLock(run, lock.orElseThrow(), true));
+        List<GateView> closed = Gate.failed(operationGates.evaluateUnderLock(run, lock.orElseThrow(), true));
         if (!closed.isEmpty()) {
             throw refusedBy(closed);
         }
@@ -345,7 +345,7 @@ public final class SafeStop {
             UnitState state = deps.unit().state();
             return state.isActive()
                     && state.invocationId()
-                            .equals(Optional.ofNullable(run.entry().invocationBefore()));
+                            .equals(Optional.ofNullable(run.checkpoint().previousInvocationId()));
         } catch (UnitException e) {
             log.warn("{}", e.getMessage());
             return false;

@@ -38,18 +38,18 @@ final class StartOperation extends Operation {
         }
         // Written before the start: if the agent dies in between, its next process brings etcd up instead of keeping it
         // down.
-        run.goOn(Phase.START, "starting etcd");
-        return MemberStart.bringBack(run, "");
+        run.advance(Phase.START, "starting etcd");
+        return MemberStart.startAndVerify(run, "");
     }
 
     @Override
     protected OperationResult dryRun() {
-        run.events().enter(Phase.CHECK, "checking the gates for a dry run");
-        return endOfDryRun(List.of(gate()));
+        run.events().enterPhase(Phase.CHECK, "checking the gates for a dry run");
+        return dryRunResult(List.of(gate()));
     }
 
     private GateView gate() {
-        GateView gate = NextStartGate.checkStart(deps.starter().check());
+        GateView gate = NextStartGate.checkStart(deps.starter().runPreflight());
         // An etcd that is running already is only verified, whatever its next start would do.
         return !gate.passed() && isActive()
                 ? new GateView(GateId.NEXT_START, true, true, "etcd is running already.", null, false)

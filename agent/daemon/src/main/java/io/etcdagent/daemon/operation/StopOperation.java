@@ -19,27 +19,27 @@ final class StopOperation extends Operation {
     @Override
     protected OperationResult run() throws InterruptedException {
         try {
-            stop.joinQueue();
+            stop.acquireLock();
             stop.awaitGates();
             // A stop is how such problems get repaired, so they do not prevent it.
             deps.preflight()
                     .get()
                     .restartBlockers()
-                    .forEach(finding -> run.say(
+                    .forEach(finding -> run.reportProgress(
                             "warning: " + finding.message() + " Before you start etcd again: " + finding.remedy()));
             stop.transferLeadership();
-            run.rememberInvocation();
+            run.recordInvocationId();
             stop.writeRecord();
             stop.disarmRescueTimer();
-            run.begin(Phase.STOP, "stopping etcd");
+            run.enterPhase(Phase.STOP, "stopping etcd");
             stop.recheckAndCommit();
             String problem = stop.stopEtcd();
             if (!problem.isEmpty()) {
                 // etcd is neither down nor as it was, so nobody could work on it.
-                return MemberStart.bringBack(run, problem);
+                return MemberStart.startAndVerify(run, problem);
             }
             // In the journal this operation stays running until a start.
-            run.goOn(Phase.HOOK, "etcd is down and stays down until it is started again");
+            run.advance(Phase.HOOK, "etcd is down and stays down until it is started again");
             return OperationResult.of(
                     OperationState.SUCCEEDED,
                     run.node().label()
@@ -47,7 +47,7 @@ final class StopOperation extends Operation {
         } catch (OperationAbortedException e) {
             return run.undo(e);
         } finally {
-            stop.leaveQueue();
+            stop.releaseLock();
         }
     }
 }

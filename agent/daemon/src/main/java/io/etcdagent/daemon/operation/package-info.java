@@ -15,7 +15,7 @@
  * </ol>
  *
  * <p>One operation has several forms. What was requested is the message of the API,
- * {@link io.etcdagent.protocol.OperationRequest}. The {@link JournalEntry} is what the next process of this agent must
+ * {@link io.etcdagent.protocol.OperationRequest}. The {@link OperationCheckpoint} is what the next process of this agent must
  * know to finish it. {@link OperationEvents} report its progress to its followers, and {@link OperationHistory} keeps
  * them on disk. {@link Dependencies} is the rest of the agent, as operations see it.
  *

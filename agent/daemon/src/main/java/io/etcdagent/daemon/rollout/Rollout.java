@@ -6,7 +6,7 @@ import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.operation.IdempotencyKey;
-import io.etcdagent.daemon.operation.RequestRefused;
+import io.etcdagent.daemon.operation.RequestRefusedException;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.OperationView;
 import io.etcdagent.protocol.OperationView.DbSizeChange;
@@ -220,11 +220,11 @@ public record Rollout(
     /**
      * Refuses to end a pause that the caller has not seen, because a member that has failed since would be retried too.
      */
-    void requirePause(String since) throws RequestRefused {
+    void requirePause(String since) throws RequestRefusedException {
         RolloutPause pause = view.pause();
         if (pause != null && !pause.since().equals(since)) {
-            throw new RequestRefused(
-                    RequestRefused.Why.CONFLICT,
+            throw new RequestRefusedException(
+                    RequestRefusedException.Reason.CONFLICT,
                     "rollout " + id() + " was paused again at " + pause.since() + " (" + view.message()
                             + "); see: etcd-agentctl rollout",
                     ConflictView.of(view));
@@ -237,13 +237,13 @@ public record Rollout(
      * <p>Paused: no agent begins with another member, and a member that is down is brought back. Running: failed
      * members are retried. Aborted: like paused, but for good.
      */
-    Rollout changed(RolloutState wanted, String by, String reason, String now) throws RequestRefused {
+    Rollout changed(RolloutState wanted, String by, String reason, String now) throws RequestRefusedException {
         if (view.state() == wanted) {
             return this;
         }
         if (!active()) {
-            throw new RequestRefused(
-                    RequestRefused.Why.CONFLICT,
+            throw new RequestRefusedException(
+                    RequestRefusedException.Reason.CONFLICT,
                     "rollout " + id() + " " + standing() + " (" + view.message()
                             + "); it can no longer be changed; see: etcd-agentctl rollout",
                     ConflictView.of(view));

@@ -13,8 +13,8 @@ import io.etcdagent.daemon.operation.Dependencies;
 import io.etcdagent.daemon.operation.IdempotencyKey;
 import io.etcdagent.daemon.operation.LocalNode;
 import io.etcdagent.daemon.operation.Operations;
-import io.etcdagent.daemon.operation.RequestRefused;
-import io.etcdagent.daemon.operation.RequestRefused.Why;
+import io.etcdagent.daemon.operation.RequestRefusedException;
+import io.etcdagent.daemon.operation.RequestRefusedException.Reason;
 import io.etcdagent.daemon.time.Deadline;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.protocol.AgentsView.AgentView;
@@ -74,7 +74,7 @@ public final class RolloutPlanner {
      * the first one started.
      */
     Rollout declare(LocalNode node, RolloutRequest request, String requestedBy, Optional<IdempotencyKey> key)
-            throws RequestRefused {
+            throws RequestRefusedException {
         try {
             // Read before everything else: if somebody starts a rollout during the other reads, this number changes.
             long declarations = store.declarations();
@@ -84,8 +84,8 @@ public final class RolloutPlanner {
             }
             Optional<Rollout> active = active(node);
             if (active.isPresent()) {
-                throw new RequestRefused(
-                        Why.CONFLICT,
+                throw new RequestRefusedException(
+                        Reason.CONFLICT,
                         inTheWay(active.get()),
                         ConflictView.of(active.get().view()));
             }
@@ -93,7 +93,7 @@ public final class RolloutPlanner {
             Rollout next = planned(node, request, requestedBy, key, cluster);
             List<GateView> closed = Gate.failed(gates(next.view(), cluster));
             if (!closed.isEmpty()) {
-                throw new RequestRefused(
+                throw new RequestRefusedException(
                         "no rollout was started: blocked by " + Gate.joinNames(closed) + ": "
                                 + closed.get(0).evidence(),
                         closed);
@@ -104,15 +104,16 @@ public final class RolloutPlanner {
             }
             // Another rollout was started first: by the same request, sent twice, or by somebody else.
             return repeated(key)
-                    .orElseThrow(() -> new RequestRefused(
-                            Why.CONFLICT, "another rollout was started at the same time; see: etcd-agentctl rollout"));
+                    .orElseThrow(() -> new RequestRefusedException(
+                            Reason.CONFLICT,
+                            "another rollout was started at the same time; see: etcd-agentctl rollout"));
         } catch (CoordinationException e) {
-            throw new RequestRefused(Why.NOT_READY, e.getMessage());
+            throw new RequestRefusedException(Reason.NOT_READY, e.getMessage());
         }
     }
 
     /** Makes a dry run: returns what would be started now, with every gate, open or closed. Writes nothing. */
-    RolloutView rehearse(LocalNode node, RolloutRequest request, String requestedBy) throws RequestRefused {
+    RolloutView rehearse(LocalNode node, RolloutRequest request, String requestedBy) throws RequestRefusedException {
         ClusterView cluster = deps.cluster();
         Rollout plan = planned(node, request, requestedBy, Optional.empty(), cluster);
         List<GateView> gates = gates(plan.view(), cluster);
@@ -132,7 +133,7 @@ public final class RolloutPlanner {
             String requestedBy,
             Optional<IdempotencyKey> key,
             ClusterView cluster)
-            throws RequestRefused {
+            throws RequestRefusedException {
         Optional<MaintenanceWindow> window = window(request);
         List<RolloutMemberView> members = members(request, cluster, time.timestamp());
         RolloutKind kind = Objects.requireNonNullElse(request.kind(), RolloutKind.RESTART);
@@ -142,7 +143,7 @@ public final class RolloutPlanner {
                 RolloutState.RUNNING,
                 (kind == RolloutKind.RESTART ? "restarting" : "defragmenting") + " members one by one",
                 Objects.requireNonNullElse(request.reason(), "").strip(),
-                node.asked(requestedBy),
+                node.qualifyRequester(requestedBy),
                 time.now().truncatedTo(ChronoUnit.SECONDS).toString(),
                 null,
                 request.hook(),
@@ -170,7 +171,7 @@ public final class RolloutPlanner {
                 window.map(MaintenanceWindow::text).orElse(null));
     }
 
-    private static Optional<MaintenanceWindow> window(RolloutRequest request) throws RequestRefused {
+    private static Optional<MaintenanceWindow> window(RolloutRequest request) throws RequestRefusedException {
         try {
             return Optional.ofNullable(request.window()).map(MaintenanceWindow::parse);
         } catch (DateTimeException e) {
@@ -184,13 +185,14 @@ public final class RolloutPlanner {
     }
 
     /** The rollout that was started with the same key. */
-    private Optional<Rollout> repeated(Optional<IdempotencyKey> key) throws CoordinationException, RequestRefused {
+    private Optional<Rollout> repeated(Optional<IdempotencyKey> key)
+            throws CoordinationException, RequestRefusedException {
         if (key.isEmpty()) {
             return Optional.empty();
         }
         for (Rollout known : store.history()) {
             IdempotencyKey earlier = known.key();
-            if (earlier != null && key.get().repeats(earlier, "rollout", ConflictView.of(known.view()))) {
+            if (earlier != null && key.get().isRetryOf(earlier, "rollout", ConflictView.of(known.view()))) {
                 return Optional.of(known);
             }
         }
@@ -215,7 +217,7 @@ public final class RolloutPlanner {
      * place, which may not hold later. Makes no calls.
      */
     static List<RolloutMemberView> members(RolloutRequest request, ClusterView cluster, String now)
-            throws RequestRefused {
+            throws RequestRefusedException {
         List<String> names = request.members();
         List<Member> chosen = names == null
                 ? cluster.members().map(MemberList::voters).orElse(List.of())
@@ -256,7 +258,7 @@ public final class RolloutPlanner {
     }
 
     /** The members with these names or IDs, each once. */
-    private static List<Member> named(List<String> names, List<Member> members) throws RequestRefused {
+    private static List<Member> named(List<String> names, List<Member> members) throws RequestRefusedException {
         List<Member> chosen = new ArrayList<>();
         for (String name : names) {
             List<Member> meant = members.stream()
@@ -278,8 +280,8 @@ public final class RolloutPlanner {
         return chosen;
     }
 
-    private static RequestRefused invalid(String why) {
-        return new RequestRefused(Why.UNSUPPORTED, why + "; nothing was started");
+    private static RequestRefusedException invalid(String why) {
+        return new RequestRefusedException(Reason.UNSUPPORTED, why + "; nothing was started");
     }
 
     /** Why a member is skipped because of its version; empty if it is not skipped. */
@@ -289,11 +291,11 @@ public final class RolloutPlanner {
                 : Optional.empty();
     }
 
-    private static EtcdVersion version(Member member, ClusterView cluster) throws RequestRefused {
+    private static EtcdVersion version(Member member, ClusterView cluster) throws RequestRefusedException {
         return cluster.status(member.id())
                 .flatMap(status -> EtcdVersion.parse(status.version()))
-                .orElseThrow(() -> new RequestRefused(
-                        Why.NOT_READY,
+                .orElseThrow(() -> new RequestRefusedException(
+                        Reason.NOT_READY,
                         "the version of etcd on " + member.label()
                                 + " is not known, because it does not answer; see: etcd-agentctl health"));
     }

@@ -8,11 +8,11 @@ import io.etcdagent.daemon.etcd.EtcdException;
 import io.etcdagent.daemon.etcd.EtcdVersion;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.operation.Dependencies;
-import io.etcdagent.daemon.operation.JournalEntry;
-import io.etcdagent.daemon.operation.JournalException;
+import io.etcdagent.daemon.operation.OperationCheckpoint;
 import io.etcdagent.daemon.operation.OperationEvents;
+import io.etcdagent.daemon.operation.OperationStoreException;
 import io.etcdagent.daemon.operation.Operations;
-import io.etcdagent.daemon.operation.RequestRefused;
+import io.etcdagent.daemon.operation.RequestRefusedException;
 import io.etcdagent.daemon.time.Deadline;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.daemon.unit.UnitException;
@@ -274,9 +274,9 @@ final class RolloutWorker {
             OperationView view = operations.submit(request, requestedBy, patience, Optional.empty());
             operation = Optional.of(view.id());
             cancelled = false;
-            operations.events(view.id()).listen(event -> news.run());
-        } catch (RequestRefused e) {
-            if (e.why() == RequestRefused.Why.UNSUPPORTED) {
+            operations.events(view.id()).subscribe(event -> news.run());
+        } catch (RequestRefusedException e) {
+            if (e.reason() == RequestRefusedException.Reason.UNSUPPORTED) {
                 report(seen, own, RolloutMemberState.FAILED, e.words());
             } else {
                 // The next look tries again.
@@ -304,7 +304,7 @@ final class RolloutWorker {
     private Optional<OperationView> view(String id) {
         try {
             return Optional.of(operations.events(id).view());
-        } catch (RequestRefused e) {
+        } catch (RequestRefusedException e) {
             return Optional.empty();
         }
     }
@@ -325,7 +325,7 @@ final class RolloutWorker {
                     seen.id(),
                     seen.running() ? "is outside of its window" : seen.standing(),
                     ours.id());
-        } catch (RequestRefused e) {
+        } catch (RequestRefusedException e) {
             log.debug("followed to its end: {}", e.words());
         }
     }
@@ -413,9 +413,9 @@ final class RolloutWorker {
         try {
             return deps.journal()
                     .read()
-                    .filter(JournalEntry::failedVerification)
+                    .filter(OperationCheckpoint::hasFailedVerification)
                     .isPresent();
-        } catch (JournalException e) {
+        } catch (OperationStoreException e) {
             return true;
         }
     }

@@ -7,8 +7,8 @@ import io.etcdagent.daemon.operation.Dependencies;
 import io.etcdagent.daemon.operation.IdempotencyKey;
 import io.etcdagent.daemon.operation.LocalNode;
 import io.etcdagent.daemon.operation.Operations;
-import io.etcdagent.daemon.operation.RequestRefused;
-import io.etcdagent.daemon.operation.RequestRefused.Why;
+import io.etcdagent.daemon.operation.RequestRefusedException;
+import io.etcdagent.daemon.operation.RequestRefusedException.Reason;
 import io.etcdagent.daemon.time.Loop;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.protocol.Problem.ConflictView;
@@ -102,9 +102,10 @@ public final class Rollouts implements AutoCloseable {
      * @param key identifies repeated requests, if there is one
      */
     public RolloutView declare(RolloutRequest request, String requestedBy, Optional<IdempotencyKey> key)
-            throws RequestRefused {
+            throws RequestRefusedException {
         LocalNode local = node.get()
-                .orElseThrow(() -> new RequestRefused(Why.NOT_READY, "this agent does not know its own member yet"));
+                .orElseThrow(() ->
+                        new RequestRefusedException(Reason.NOT_READY, "this agent does not know its own member yet"));
         return request.dryRun()
                 ? planner.rehearse(local, request, requestedBy)
                 : changed(planner.declare(local, request, requestedBy, key));
@@ -119,8 +120,8 @@ public final class Rollouts implements AutoCloseable {
      */
     public RolloutView change(
             Optional<String> meant, Optional<String> pausedSince, RolloutState wanted, String by, String reason)
-            throws RequestRefused {
-        String who = node.get().map(local -> local.asked(by)).orElse(by);
+            throws RequestRefusedException {
+        String who = node.get().map(local -> local.qualifyRequester(by)).orElse(by);
         Optional<String> id = meant;
         try {
             for (int attempt = 0; attempt < ATTEMPTS; attempt++) {
@@ -136,18 +137,19 @@ public final class Rollouts implements AutoCloseable {
                 id = Optional.of(seen.id());
             }
         } catch (CoordinationException e) {
-            throw new RequestRefused(Why.NOT_READY, e.getMessage());
+            throw new RequestRefusedException(Reason.NOT_READY, e.getMessage());
         }
-        throw new RequestRefused(Why.CONFLICT, "others keep changing the rollout at the same time; try again");
+        throw new RequestRefusedException(
+                Reason.CONFLICT, "others keep changing the rollout at the same time; try again");
     }
 
     /** Aborts this cluster's rollout if it is running or paused, and returns its ID. */
-    public Optional<String> abortActive(String by, String reason) throws RequestRefused {
+    public Optional<String> abortActive(String by, String reason) throws RequestRefusedException {
         Optional<String> id;
         try {
             id = read().filter(Rollouts::isActive).map(RolloutView::id);
         } catch (CoordinationException e) {
-            throw new RequestRefused(Why.NOT_READY, e.getMessage());
+            throw new RequestRefusedException(Reason.NOT_READY, e.getMessage());
         }
         if (id.isPresent()) {
             change(id, Optional.empty(), RolloutState.ABORTED, by, reason);
@@ -159,19 +161,21 @@ public final class Rollouts implements AutoCloseable {
         return rollout.state() == RolloutState.RUNNING || rollout.state() == RolloutState.PAUSED;
     }
 
-    private Rollout current(Optional<String> meant) throws RequestRefused, CoordinationException {
+    private Rollout current(Optional<String> meant) throws RequestRefusedException, CoordinationException {
         Rollout seen = store.current()
-                .orElseThrow(() -> new RequestRefused(Why.NOT_FOUND, "this cluster has never had a rollout"));
+                .orElseThrow(
+                        () -> new RequestRefusedException(Reason.NOT_FOUND, "this cluster has never had a rollout"));
         if (meant.isPresent() && !meant.get().equals(seen.id())) {
-            throw new RequestRefused(
-                    Why.CONFLICT,
+            throw new RequestRefusedException(
+                    Reason.CONFLICT,
                     "rollout " + meant.get() + " is not the current one, which is " + seen.id()
                             + "; see: etcd-agentctl rollout",
                     ConflictView.of(seen.view()));
         }
         Optional<LocalNode> local = node.get();
         if (local.isPresent() && !seen.isOf(local.get().cluster())) {
-            throw new RequestRefused(Why.NOT_FOUND, seen.foreign(local.get().cluster()));
+            throw new RequestRefusedException(
+                    Reason.NOT_FOUND, seen.foreign(local.get().cluster()));
         }
         return seen;
     }

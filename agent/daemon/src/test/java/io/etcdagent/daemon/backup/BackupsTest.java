@@ -8,7 +8,7 @@ import io.etcdagent.daemon.coordination.AgentRegistry;
 import io.etcdagent.daemon.coordination.Keys;
 import io.etcdagent.daemon.coordination.SharedState;
 import io.etcdagent.daemon.etcd.EtcdFailover;
-import io.etcdagent.daemon.operation.RequestRefused;
+import io.etcdagent.daemon.operation.RequestRefusedException;
 import io.etcdagent.daemon.testing.SampleCluster;
 import io.etcdagent.daemon.testing.TestSteps;
 import io.etcdagent.daemon.time.SystemTime;
@@ -79,10 +79,10 @@ class BackupsTest {
             BackupsView begun = backups.begin(new BackupRequest(verify));
             assertEquals(begun, backups.begin(new BackupRequest(verify)));
 
-            RequestRefused refused =
-                    assertThrows(RequestRefused.class, () -> backups.begin(new BackupRequest(!verify)));
+            RequestRefusedException refused =
+                    assertThrows(RequestRefusedException.class, () -> backups.begin(new BackupRequest(!verify)));
 
-            assertEquals(RequestRefused.Why.CONFLICT, refused.why());
+            assertEquals(RequestRefusedException.Reason.CONFLICT, refused.reason());
             assertEquals(
                     "the agent is " + (verify ? "verifying the backups" : "making a backup") + "; try again after that",
                     refused.words());

@@ -120,7 +120,7 @@ class AgentMetricsIT {
 
     @Test
     void leftoversAreReportedByKind() {
-        AgentMetrics.operations(page, Optional.empty(), new PendingWork.StoppedOnPurpose("words"));
+        AgentMetrics.operations(page, Optional.empty(), new PendingWork.Maintenance("words"));
 
         assertEquals(1, read().value("etcd_agent_pending_work", "state", "maintenance"));
         assertEquals(0, read().value("etcd_agent_pending_work", "state", "cleanup"));

@@ -1,9 +1,9 @@
 package io.etcdagent.daemon.operation;
 
-import static io.etcdagent.daemon.operation.DependenciesBesideOneMember.NODE;
-import static io.etcdagent.daemon.operation.DependenciesBesideOneMember.accepted;
-import static io.etcdagent.daemon.operation.DependenciesBesideOneMember.left;
-import static io.etcdagent.daemon.operation.DependenciesBesideOneMember.request;
+import static io.etcdagent.daemon.operation.EngineFixture.NODE;
+import static io.etcdagent.daemon.operation.EngineFixture.checkpoint;
+import static io.etcdagent.daemon.operation.EngineFixture.newCheckpoint;
+import static io.etcdagent.daemon.operation.EngineFixture.request;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertInstanceOf;
@@ -11,7 +11,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.cluster.HealthObservation;
 import io.etcdagent.daemon.coordination.DisruptionRecord;
-import io.etcdagent.daemon.operation.DependenciesBesideOneMember.MemoryJournal;
+import io.etcdagent.daemon.operation.EngineFixture.InMemoryOperationStore;
 import io.etcdagent.daemon.preflight.PreflightFinding;
 import io.etcdagent.daemon.testing.QuickTime;
 import io.etcdagent.daemon.testing.SampleCluster;
@@ -53,16 +53,15 @@ class CrashRecoveryIT {
 
     private final AtomicLong now = new AtomicLong();
     private final Time time = new TestTime(now::get);
-    private final MemoryJournal journal = new MemoryJournal();
+    private final InMemoryOperationStore journal = new InMemoryOperationStore();
     private final TestConnections connections = TestConnections.plain();
-    private final DependenciesBesideOneMember beside;
-    private final WatchedUnit unit = new WatchedUnit(now::get);
+    private final EngineFixture beside;
+    private final RecordingUnit unit = new RecordingUnit(now::get);
     private final TestSteps steps = new TestSteps();
     private boolean home;
 
     CrashRecoveryIT(LocalCluster cluster) {
-        beside =
-                new DependenciesBesideOneMember(connections, cluster.endpoints().get(0), CALL);
+        beside = new EngineFixture(connections, cluster.endpoints().get(0), CALL);
     }
 
     @AfterEach
@@ -76,9 +75,9 @@ class CrashRecoveryIT {
     void etcdIsToldToStartThoughItIsSeenToRunAndItsMemberIsNotKnownYet() throws Exception {
         restartMayHaveStopped();
 
-        assertInstanceOf(PendingWork.MemberUnknown.class, crashRecovery().pass(Optional.empty()));
+        assertInstanceOf(PendingWork.MemberUnknown.class, crashRecovery().reconcile(Optional.empty()));
 
-        assertEquals(1, unit.starts());
+        assertEquals(1, unit.startCount());
     }
 
     @Test
@@ -87,7 +86,7 @@ class CrashRecoveryIT {
 
         passesFor(MINUTE.multipliedBy(3), crashRecovery());
 
-        List<Duration> armings = unit.armed();
+        List<Duration> armings = unit.armTimes();
         assertEquals(Duration.ZERO, armings.get(0));
         assertTrue(armings.size() >= 3, armings.toString());
         for (int next = 1; next < armings.size(); next++) {
@@ -102,33 +101,33 @@ class CrashRecoveryIT {
     void theTimerIsDisarmedOnceTheMemberIsBackAndArmedAtOnceForTheNextOne() throws Exception {
         CrashRecovery crashRecovery = crashRecovery();
         restartMayHaveStopped();
-        assertInstanceOf(PendingWork.NotBack.class, pass(crashRecovery));
+        assertInstanceOf(PendingWork.MemberUnhealthy.class, pass(crashRecovery));
         home = true;
         assertEquals(new PendingWork.None(), pass(crashRecovery));
-        assertEquals(1, unit.disarmed());
+        assertEquals(1, unit.disarmCount());
 
         home = false;
         restartMayHaveStopped();
-        assertInstanceOf(PendingWork.NotBack.class, pass(crashRecovery));
-        assertEquals(2, unit.armed().size());
+        assertInstanceOf(PendingWork.MemberUnhealthy.class, pass(crashRecovery));
+        assertEquals(2, unit.armTimes().size());
 
         // Somebody else has brought it back.
-        journal.entry = Optional.empty();
+        journal.checkpoint = Optional.empty();
         assertEquals(new PendingWork.None(), pass(crashRecovery));
         restartMayHaveStopped();
         pass(crashRecovery);
-        assertEquals(3, unit.armed().size());
+        assertEquals(3, unit.armTimes().size());
     }
 
     /** Only the record shows that the member is not back, and systemd refuses this agent's starts. */
     @Test
     void anAgentThatCannotStartEtcdLeavesItToTheRescueTimer() throws Exception {
         beside.writeRecord(OperationKind.RESTART, Phase.START);
-        unit.breakDown();
+        unit.stopAndRefuseStarts();
 
         passesFor(MINUTE.multipliedBy(2), crashRecovery());
 
-        assertEquals(1, unit.armed().size());
+        assertEquals(1, unit.armTimes().size());
     }
 
     /**
@@ -140,24 +139,24 @@ class CrashRecoveryIT {
         leave(OperationKind.RESTART, Phase.ARM_TIMER);
         assertEquals(new PendingWork.None(), pass(crashRecovery()));
         assertFalse(beside.hasRecord());
-        assertEquals(1, unit.disarmed());
+        assertEquals(1, unit.disarmCount());
 
         // There was no quorum when the restart was given up, so its record remains.
         beside.writeRecord(OperationKind.RESTART, Phase.START);
         restartMayHaveStopped();
-        journal.entry = journal.entry.map(restart -> restart.undone(OperationState.FAILED));
+        journal.checkpoint = journal.checkpoint.map(restart -> restart.afterUndo(OperationState.FAILED));
         assertEquals(new PendingWork.None(), pass(crashRecovery()));
         assertFalse(beside.hasRecord());
-        assertEquals(0, unit.starts());
+        assertEquals(0, unit.startCount());
     }
 
     /** The supervisor may still have a stop in its queue, which only a start cancels. */
     @Test
     void nothingIsClearedBeforeAStartIsTaken() throws Exception {
         leave(OperationKind.RESTART, Phase.STOP);
-        unit.breakDown();
+        unit.stopAndRefuseStarts();
 
-        assertInstanceOf(PendingWork.Unfinished.class, pass(crashRecovery()));
+        assertInstanceOf(PendingWork.Cleanup.class, pass(crashRecovery()));
 
         assertTrue(beside.hasRecord());
     }
@@ -170,7 +169,7 @@ class CrashRecoveryIT {
 
         assertEquals(new PendingWork.None(), pass(crashRecovery()));
 
-        assertEquals(1, unit.starts());
+        assertEquals(1, unit.startCount());
         assertFalse(beside.hasRecord());
     }
 
@@ -190,20 +189,20 @@ class CrashRecoveryIT {
     @Test
     void aHarmfulStartIsHeldBackUntilAnOperatorStartsEtcd() throws Exception {
         leave(OperationKind.RESTART, Phase.STOP);
-        unit.breakDown();
+        unit.stopAndRefuseStarts();
         unit.setPreflight(PreflightFinding.Kind.VERSION_SKEW);
 
-        assertInstanceOf(PendingWork.StoppedOnPurpose.class, pass(crashRecovery()));
-        assertEquals(1, unit.disarmed());
+        assertInstanceOf(PendingWork.Maintenance.class, pass(crashRecovery()));
+        assertEquals(1, unit.disarmCount());
 
         // The repair may be only half done.
         unit.setPreflight();
-        assertInstanceOf(PendingWork.StoppedOnPurpose.class, pass(crashRecovery()));
-        assertEquals(0, unit.starts());
-        assertEquals(List.of(), unit.armed());
+        assertInstanceOf(PendingWork.Maintenance.class, pass(crashRecovery()));
+        assertEquals(0, unit.startCount());
+        assertEquals(List.of(), unit.armTimes());
         assertTrue(beside.hasRecord());
 
-        unit.mend();
+        unit.resume();
         home = true;
         assertEquals(new PendingWork.None(), pass(crashRecovery()));
         assertFalse(beside.hasRecord());
@@ -212,52 +211,52 @@ class CrashRecoveryIT {
     @Test
     void aPreflightThatFailsDelaysTheStartButDoesNotHoldItBack() throws Exception {
         leave(OperationKind.RESTART, Phase.STOP);
-        unit.breakDown();
+        unit.stopAndRefuseStarts();
         unit.setPreflight(PreflightFinding.Kind.CHECK_FAILED);
-        assertInstanceOf(PendingWork.Unfinished.class, pass(crashRecovery()));
-        assertEquals(0, unit.starts() + unit.disarmed());
+        assertInstanceOf(PendingWork.Cleanup.class, pass(crashRecovery()));
+        assertEquals(0, unit.startCount() + unit.disarmCount());
 
         unit.setPreflight(PreflightFinding.Kind.SETTINGS_REJECTED);
         pass(crashRecovery());
-        assertEquals(1, unit.starts());
+        assertEquals(1, unit.startCount());
     }
 
     @ParameterizedTest
     @CsvSource({"RECOVER, true, 0", "REBUILD, true, 0", "RECOVER, false, 1", "REBUILD, false, 1"})
     void anAbandonedReplacementLeavesTheUnitAsItFoundIt(OperationKind kind, boolean wasDown, int starts)
             throws Exception {
-        journal.entry = Optional.of(DependenciesBesideOneMember.left(kind, Phase.STOP, null, null)
-                .withBaseline(new JournalEntry.Baseline(wasDown, List.of(), 0)));
+        journal.checkpoint = Optional.of(EngineFixture.checkpoint(kind, Phase.STOP, null, null)
+                .withBaseline(new OperationCheckpoint.Baseline(wasDown, List.of(), 0)));
 
         pass(crashRecovery());
 
-        assertEquals(starts, unit.starts());
-        assertFalse(journal.entry.orElseThrow().running());
+        assertEquals(starts, unit.startCount());
+        assertFalse(journal.checkpoint.orElseThrow().isRunning());
     }
 
     @Test
     void aRebootAfterWhichTheMembersDifferHasFailed() throws Exception {
-        journal.entry = Optional.of(
-                DependenciesBesideOneMember.left(OperationKind.REBOOT_LOCK, Phase.HOOK, null, null, "earlier boot")
-                        .withBaseline(new JournalEntry.Baseline(false, List.of("abc"), 0)));
+        journal.checkpoint =
+                Optional.of(EngineFixture.checkpoint(OperationKind.REBOOT_LOCK, Phase.HOOK, null, null, "earlier boot")
+                        .withBaseline(new OperationCheckpoint.Baseline(false, List.of("abc"), 0)));
         home = true;
 
         assertEquals(new PendingWork.None(), pass(crashRecovery()));
 
-        assertEquals(OperationState.FAILED, journal.entry.orElseThrow().state());
-        assertTrue(journal.entry.orElseThrow().failedVerification());
+        assertEquals(OperationState.FAILED, journal.checkpoint.orElseThrow().state());
+        assertTrue(journal.checkpoint.orElseThrow().hasFailedVerification());
     }
 
     @Test
     void anEtcdThatCrashedInADefragmentationIsStarted() throws Exception {
         leave(OperationKind.DEFRAGMENT, Phase.VERIFY);
-        unit.breakDown();
+        unit.stopAndRefuseStarts();
         pass(crashRecovery());
-        assertEquals(0, unit.starts(), "an operator has stopped it");
+        assertEquals(0, unit.startCount(), "an operator has stopped it");
 
         unit.crash();
         pass(crashRecovery());
-        assertEquals(1, unit.starts());
+        assertEquals(1, unit.startCount());
     }
 
     /** Its data may be damaged. With any other pending work a recovery would be refused. */
@@ -265,9 +264,9 @@ class CrashRecoveryIT {
     void aMemberThatDiedWhileItWasDefragmentedCanBeRecovered() throws Exception {
         leave(OperationKind.DEFRAGMENT, Phase.VERIFY);
 
-        assertInstanceOf(PendingWork.NotBack.class, pass(crashRecovery()));
+        assertInstanceOf(PendingWork.MemberUnhealthy.class, pass(crashRecovery()));
 
-        assertEquals(0, unit.starts());
+        assertEquals(0, unit.startCount());
         assertTrue(beside.hasRecord());
     }
 
@@ -275,87 +274,88 @@ class CrashRecoveryIT {
     void aStopThatWasCarriedOutIsKeptUntilAStartIsWrittenDown() throws Exception {
         CrashRecovery crashRecovery = crashRecovery();
         leave(OperationKind.STOP, Phase.STOP);
-        unit.breakDown();
+        unit.stopAndRefuseStarts();
 
-        assertInstanceOf(PendingWork.StoppedOnPurpose.class, pass(crashRecovery));
+        assertInstanceOf(PendingWork.Maintenance.class, pass(crashRecovery));
 
-        assertEquals(0, unit.starts());
+        assertEquals(0, unit.startCount());
 
         leave(OperationKind.START, Phase.START);
-        unit.mend();
+        unit.resume();
         home = true;
 
         assertEquals(new PendingWork.None(), pass(crashRecovery));
 
-        assertEquals(1, unit.starts());
+        assertEquals(1, unit.startCount());
         assertFalse(beside.hasRecord());
     }
 
     /** Writes journal and record as an agent leaves them if it dies in this phase. */
     private void leave(OperationKind kind, Phase phase) throws Exception {
-        journal.entry = Optional.of(left(kind, phase, "run-2", null));
+        journal.checkpoint = Optional.of(checkpoint(kind, phase, "run-2", null));
         beside.writeRecord(kind, phase);
     }
 
     /** The supervisor restarts an etcd that exits by itself. That does not mean that the stop was carried out. */
     @Test
     void aStopThatWasTakenBackStaysSoThoughEtcdRunsAnewBeforeItIsWell() throws Exception {
-        journal.entry = Optional.of(left(OperationKind.STOP, Phase.STOP, "run-2", null));
+        journal.checkpoint = Optional.of(checkpoint(OperationKind.STOP, Phase.STOP, "run-2", null));
         CrashRecovery crashRecovery = crashRecovery();
-        assertInstanceOf(PendingWork.NotBack.class, pass(crashRecovery));
+        assertInstanceOf(PendingWork.MemberUnhealthy.class, pass(crashRecovery));
 
-        unit.runAnew();
+        unit.autoRestart();
 
-        assertInstanceOf(PendingWork.NotBack.class, pass(crashRecovery));
+        assertInstanceOf(PendingWork.MemberUnhealthy.class, pass(crashRecovery));
     }
 
     /** Otherwise no start would be accepted. */
     @Test
     void aMemberIsKeptDownThoughTheDiskTakesNoJournal() throws Exception {
-        journal.entry = Optional.of(left(OperationKind.STOP, Phase.STOP, "run-2", null));
+        journal.checkpoint = Optional.of(checkpoint(OperationKind.STOP, Phase.STOP, "run-2", null));
         journal.full = true;
-        unit.breakDown();
+        unit.stopAndRefuseStarts();
 
-        assertInstanceOf(PendingWork.StoppedOnPurpose.class, pass(crashRecovery()));
+        assertInstanceOf(PendingWork.Maintenance.class, pass(crashRecovery()));
     }
 
     @Test
     void etcdIsNotStartedIntoAStepThatCannotBeSeenNowAndThen() throws Exception {
-        journal.entry = Optional.of(left(OperationKind.RESTART, Phase.HOOK, "run-1", "reseed"));
+        journal.checkpoint = Optional.of(checkpoint(OperationKind.RESTART, Phase.HOOK, "run-1", "reseed"));
         steps.start("reseed");
         CrashRecovery crashRecovery = crashRecovery();
 
         for (boolean seen : List.of(false, true, false)) {
             steps.seen(seen);
-            assertInstanceOf(PendingWork.Unfinished.class, pass(crashRecovery));
+            assertInstanceOf(PendingWork.Cleanup.class, pass(crashRecovery));
             now.addAndGet(Duration.ofSeconds(20).toNanos());
         }
 
-        assertEquals(0, unit.starts());
+        assertEquals(0, unit.startCount());
     }
 
     /** The host may go down at any moment, and then its record must exist. */
     @Test
     void etcdIsNotStartedWhileAnOrderedRebootIsYetToCome() throws Exception {
-        journal.entry = Optional.of(left(OperationKind.RESTART, Phase.HOOK, "run-1", "reboot"));
+        journal.checkpoint = Optional.of(checkpoint(OperationKind.RESTART, Phase.HOOK, "run-1", "reboot"));
         steps.start("reboot");
         steps.ends(Optional.of(new HookResult(true, "exit status 0")));
 
-        assertInstanceOf(PendingWork.Unfinished.class, pass(crashRecovery()));
+        assertInstanceOf(PendingWork.Cleanup.class, pass(crashRecovery()));
 
-        assertEquals(0, unit.starts());
+        assertEquals(0, unit.startCount());
     }
 
     @Test
     void aRestartThatRebootedItsHostHasSucceededOnceTheMemberIsBack() throws Exception {
         leave(OperationKind.RESTART, Phase.HOOK);
-        journal.entry = Optional.of(left(OperationKind.RESTART, Phase.HOOK, "run-1", "reboot", "the boot before"));
-        assertInstanceOf(PendingWork.NotBack.class, pass(crashRecovery()));
+        journal.checkpoint =
+                Optional.of(checkpoint(OperationKind.RESTART, Phase.HOOK, "run-1", "reboot", "the boot before"));
+        assertInstanceOf(PendingWork.MemberUnhealthy.class, pass(crashRecovery()));
         home = true;
 
         assertEquals(new PendingWork.None(), pass(crashRecovery()));
 
-        assertEquals(OperationState.SUCCEEDED, journal.entry.orElseThrow().state());
+        assertEquals(OperationState.SUCCEEDED, journal.checkpoint.orElseThrow().state());
         assertFalse(beside.hasRecord());
     }
 
@@ -364,17 +364,18 @@ class CrashRecoveryIT {
         CrashRecovery crashRecovery = crashRecovery();
         leave(OperationKind.REBOOT_LOCK, Phase.HOOK);
         home = true;
-        assertInstanceOf(PendingWork.StoppedOnPurpose.class, pass(crashRecovery));
-        assertEquals(0, unit.starts());
+        assertInstanceOf(PendingWork.Maintenance.class, pass(crashRecovery));
+        assertEquals(0, unit.startCount());
 
         home = false;
-        journal.entry = Optional.of(left(OperationKind.REBOOT_LOCK, Phase.HOOK, "run-1", null, "the boot before"));
-        assertInstanceOf(PendingWork.NotBack.class, pass(crashRecovery));
+        journal.checkpoint =
+                Optional.of(checkpoint(OperationKind.REBOOT_LOCK, Phase.HOOK, "run-1", null, "the boot before"));
+        assertInstanceOf(PendingWork.MemberUnhealthy.class, pass(crashRecovery));
         home = true;
 
         assertEquals(new PendingWork.None(), pass(crashRecovery));
 
-        assertEquals(OperationState.SUCCEEDED, journal.entry.orElseThrow().state());
+        assertEquals(OperationState.SUCCEEDED, journal.checkpoint.orElseThrow().state());
         assertFalse(beside.hasRecord());
     }
 
@@ -384,7 +385,7 @@ class CrashRecoveryIT {
         leave(OperationKind.REBOOT_LOCK, Phase.HOOK);
         beside.writeRecord(OperationKind.REBOOT_LOCK, Phase.RECORD);
 
-        assertInstanceOf(PendingWork.StoppedOnPurpose.class, pass(crashRecovery()));
+        assertInstanceOf(PendingWork.Maintenance.class, pass(crashRecovery()));
 
         DisruptionRecord record = beside.with(unit, this::look, journal, time).record();
         assertEquals(Phase.HOOK, record.read().orElseThrow().disruption().phase());
@@ -393,29 +394,28 @@ class CrashRecoveryIT {
     /** The quorum may be missing just because this member is down. */
     @Test
     void whatARecoveryMayHaveStoppedIsStartedWithoutAQuorum() throws Exception {
-        journal.entry = Optional.of(left(OperationKind.RECOVER, Phase.STOP, "run-1", null));
+        journal.checkpoint = Optional.of(checkpoint(OperationKind.RECOVER, Phase.STOP, "run-1", null));
 
-        assertInstanceOf(PendingWork.NotBack.class, passWithoutQuorum());
+        assertInstanceOf(PendingWork.MemberUnhealthy.class, passWithoutQuorum());
 
-        assertEquals(1, unit.starts());
+        assertEquals(1, unit.startCount());
     }
 
     /** For the same reason. With any other pending work a start would be refused. */
     @Test
     void aMemberThatWasStoppedBeforeItsRecoveryCanBeStartedWithoutAQuorum() throws Exception {
-        journal.entry = Optional.of(left(OperationKind.RECOVER, Phase.STOP, "run-1", null)
-                .after(Optional.of(left(OperationKind.STOP, Phase.HOOK, "run-1", null))));
+        journal.checkpoint = Optional.of(checkpoint(OperationKind.RECOVER, Phase.STOP, "run-1", null)
+                .withPrevious(Optional.of(checkpoint(OperationKind.STOP, Phase.HOOK, "run-1", null))));
 
-        assertInstanceOf(PendingWork.StoppedOnPurpose.class, passWithoutQuorum());
+        assertInstanceOf(PendingWork.Maintenance.class, passWithoutQuorum());
 
-        assertEquals(0, unit.starts());
+        assertEquals(0, unit.startCount());
     }
 
     private PendingWork passWithoutQuorum() throws InterruptedException {
-        Dependencies alone = new DependenciesBesideOneMember(
-                        connections, URI.create("http://127.0.0.1:1"), Duration.ofSeconds(1))
+        Dependencies alone = new EngineFixture(connections, URI.create("http://127.0.0.1:1"), Duration.ofSeconds(1))
                 .with(unit, this::look, journal, time);
-        return pass(new CrashRecovery(alone, DependenciesBesideOneMember.procedures(alone), new Heartbeat(now::get)));
+        return pass(new CrashRecovery(alone, EngineFixture.procedures(alone), new Heartbeat(now::get)));
     }
 
     /**
@@ -424,31 +424,31 @@ class CrashRecoveryIT {
     @Test
     void aRecoveryThatChangedNothingForgetsNoRestart() throws Exception {
         restartMayHaveStopped();
-        Optional<JournalEntry> restart = journal.entry;
+        Optional<OperationCheckpoint> restart = journal.checkpoint;
 
         OperationRun refused = recovery();
-        refused.begin(Phase.CHECK, "checking the gates");
+        refused.enterPhase(Phase.CHECK, "checking the gates");
         refused.undo(OperationAbortedException.refused("closed", List.of()));
-        assertEquals(restart, journal.entry);
+        assertEquals(restart, journal.checkpoint);
 
-        recovery().begin(Phase.CHECK, "checking the gates");
+        recovery().enterPhase(Phase.CHECK, "checking the gates");
         OperationRun anotherAfterItsAgentDied = recovery();
-        anotherAfterItsAgentDied.begin(Phase.CHECK, "checking the gates");
+        anotherAfterItsAgentDied.enterPhase(Phase.CHECK, "checking the gates");
         anotherAfterItsAgentDied.undo(OperationAbortedException.refused("closed", List.of()));
-        assertEquals(restart, journal.entry);
+        assertEquals(restart, journal.checkpoint);
 
-        recovery().begin(Phase.CHECK, "checking the gates");
-        crashRecovery().pass(Optional.empty());
-        assertEquals(1, unit.starts());
-        assertEquals(restart, journal.entry);
+        recovery().enterPhase(Phase.CHECK, "checking the gates");
+        crashRecovery().reconcile(Optional.empty());
+        assertEquals(1, unit.startCount());
+        assertEquals(restart, journal.checkpoint);
     }
 
     /** The member may have been brought back by hand, and the others may need it. */
     @Test
     void aRemovalIsNotResumedByACheckThatShowsNothing() throws Exception {
         beside.writeRecord(OperationKind.RECOVER, Phase.REMOVE);
-        JournalEntry removal = left(OperationKind.RECOVER, Phase.REMOVE, "run-1", null)
-                .replacing(new ReplacementPlan(NODE.member().hex(), null, false));
+        OperationCheckpoint removal = checkpoint(OperationKind.RECOVER, Phase.REMOVE, "run-1", null)
+                .withReplacement(new ReplacementPlan(NODE.member().hex(), null, false));
         Dependencies blind =
                 beside.with(unit, () -> SampleCluster.of(3).noList().seen(), journal, time);
 
@@ -461,13 +461,13 @@ class CrashRecoveryIT {
     /** An operator has replaced the dead one by hand while the agent was down. Any attempt to stop etcd would fail. */
     @Test
     void aMemberThatHasAlreadyReplacedTheDeadOneIsNotStopped(@TempDir Path directory) throws Exception {
-        unit.joinFile(Files.createFile(directory.resolve("etcd.env")));
+        unit.setJoinFile(Files.createFile(directory.resolve("etcd.env")));
         home = true;
         Time quick = new QuickTime(now::get, pause -> now.addAndGet(pause.toNanos()));
         for (Phase phase : List.of(Phase.REMOVE, Phase.MOVE_ASIDE)) {
             beside.writeRecord(OperationKind.RECOVER, phase);
-            JournalEntry begun = left(OperationKind.RECOVER, phase, "run-1", null)
-                    .replacing(new ReplacementPlan(SampleCluster.id(7).hex(), null, false));
+            OperationCheckpoint begun = checkpoint(OperationKind.RECOVER, phase, "run-1", null)
+                    .withReplacement(new ReplacementPlan(SampleCluster.id(7).hex(), null, false));
             Dependencies dependencies = beside.with(
                     unit,
                     steps,
@@ -486,29 +486,29 @@ class CrashRecoveryIT {
     @Test
     void anotherAttemptToStartANewMemberDoesNotPutOffTheRescueTimer() throws Exception {
         beside.writeRecord(OperationKind.RECOVER, Phase.CATCH_UP);
-        JournalEntry joining = left(OperationKind.RECOVER, Phase.CATCH_UP, "run-1", null)
-                .replacing(new ReplacementPlan(null, NODE.member().hex(), false));
-        unit.breakDown();
+        OperationCheckpoint joining = checkpoint(OperationKind.RECOVER, Phase.CATCH_UP, "run-1", null)
+                .withReplacement(new ReplacementPlan(null, NODE.member().hex(), false));
+        unit.stopAndRefuseStarts();
 
         OperationResult result = resumeRecovery(joining, beside.with(unit, this::look, journal, time));
 
         assertTrue(result.unfinished());
-        assertEquals(List.of(), unit.armed());
+        assertEquals(List.of(), unit.armTimes());
     }
 
-    private OperationResult resumeRecovery(JournalEntry checkpoint, Dependencies dependencies)
+    private OperationResult resumeRecovery(OperationCheckpoint checkpoint, Dependencies dependencies)
             throws InterruptedException {
-        return DependenciesBesideOneMember.procedures(dependencies)
+        return EngineFixture.procedures(dependencies)
                 .get(OperationKind.RECOVER)
                 .create(run(checkpoint, dependencies))
                 .run();
     }
 
     private OperationRun recovery() {
-        return run(accepted("op-2", request(OperationKind.RECOVER)), beside.with(unit, this::look, journal, time));
+        return run(newCheckpoint("op-2", request(OperationKind.RECOVER)), beside.with(unit, this::look, journal, time));
     }
 
-    private OperationRun run(JournalEntry recovery, Dependencies dependencies) {
+    private OperationRun run(OperationCheckpoint recovery, Dependencies dependencies) {
         OperationEvents events = new OperationEvents(recovery, NODE.memberName(), new Heartbeat(now::get), time);
         return new OperationRun(recovery, request(OperationKind.RECOVER), Duration.ZERO, NODE, events, dependencies);
     }
@@ -516,23 +516,22 @@ class CrashRecoveryIT {
     private void passesFor(Duration time, CrashRecovery crashRecovery) throws InterruptedException {
         long end = now.get() + time.toNanos();
         while (now.get() < end) {
-            assertInstanceOf(PendingWork.NotBack.class, pass(crashRecovery));
+            assertInstanceOf(PendingWork.MemberUnhealthy.class, pass(crashRecovery));
             now.addAndGet(Duration.ofSeconds(1).toNanos());
         }
     }
 
     private static PendingWork pass(CrashRecovery crashRecovery) throws InterruptedException {
-        return crashRecovery.pass(Optional.of(NODE));
+        return crashRecovery.reconcile(Optional.of(NODE));
     }
 
     private void restartMayHaveStopped() {
-        journal.entry = Optional.of(left(OperationKind.RESTART, Phase.VERIFY, "run-1", null));
+        journal.checkpoint = Optional.of(checkpoint(OperationKind.RESTART, Phase.VERIFY, "run-1", null));
     }
 
     private CrashRecovery crashRecovery() {
         Dependencies dependencies = beside.with(unit, steps, this::look, journal, time);
-        return new CrashRecovery(
-                dependencies, DependenciesBesideOneMember.procedures(dependencies), new Heartbeat(now::get));
+        return new CrashRecovery(dependencies, EngineFixture.procedures(dependencies), new Heartbeat(now::get));
     }
 
     /** While {@code home} is true, the only member leads and serves reads; otherwise no member answers. */

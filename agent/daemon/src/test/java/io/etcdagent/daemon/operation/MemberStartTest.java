@@ -1,15 +1,15 @@
 package io.etcdagent.daemon.operation;
 
-import static io.etcdagent.daemon.operation.DependenciesBesideOneMember.NODE;
-import static io.etcdagent.daemon.operation.DependenciesBesideOneMember.accepted;
-import static io.etcdagent.daemon.operation.DependenciesBesideOneMember.request;
+import static io.etcdagent.daemon.operation.EngineFixture.NODE;
+import static io.etcdagent.daemon.operation.EngineFixture.newCheckpoint;
+import static io.etcdagent.daemon.operation.EngineFixture.request;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.cluster.HealthObservation;
 import io.etcdagent.daemon.gates.Gate;
 import io.etcdagent.daemon.gates.StartGates;
-import io.etcdagent.daemon.operation.DependenciesBesideOneMember.MemoryJournal;
+import io.etcdagent.daemon.operation.EngineFixture.InMemoryOperationStore;
 import io.etcdagent.daemon.testing.QuickTime;
 import io.etcdagent.daemon.testing.SampleCluster;
 import io.etcdagent.daemon.testing.TestConnections;
@@ -36,7 +36,7 @@ class MemberStartTest {
     private final AtomicLong now = new AtomicLong();
 
     private final Time time = new QuickTime(now::get, pause -> now.addAndGet(pause.toNanos()));
-    private final WatchedUnit unit = new WatchedUnit(time::nanos);
+    private final RecordingUnit unit = new RecordingUnit(time::nanos);
     private final TestConnections connections = TestConnections.plain();
 
     /** From then on the member does not answer. */
@@ -65,9 +65,9 @@ class MemberStartTest {
 
     /** Waits for the member, and returns the names of the gates that were closed at the last look. */
     private String closedInTheEnd() throws InterruptedException {
-        Dependencies dependencies = new DependenciesBesideOneMember(
+        Dependencies dependencies = new EngineFixture(
                         connections, URI.create("http://127.0.0.1:1"), Duration.ofSeconds(1))
-                .with(unit, this::look, new MemoryJournal(), time);
+                .with(unit, this::look, new InMemoryOperationStore(), time);
         MemberStart member = new MemberStart(
                 dependencies,
                 NODE,
@@ -77,11 +77,11 @@ class MemberStartTest {
                 Set.of(),
                 new RescueTimerRenewal(unit, time),
                 new OperationEvents(
-                        accepted("op-1", request(OperationKind.RESTART)),
+                        newCheckpoint("op-1", request(OperationKind.RESTART)),
                         NODE.memberName(),
                         new Heartbeat(time::nanos),
                         time));
-        return Gate.joinNames(member.awaitBack(time.after(MINUTE)));
+        return Gate.joinNames(member.startAndAwaitHealthy(time.after(MINUTE)));
     }
 
     private HealthObservation look() {

@@ -1,13 +1,13 @@
 package io.etcdagent.daemon.operation;
 
-import static io.etcdagent.daemon.operation.DependenciesBesideOneMember.NODE;
-import static io.etcdagent.daemon.operation.DependenciesBesideOneMember.accepted;
-import static io.etcdagent.daemon.operation.DependenciesBesideOneMember.left;
-import static io.etcdagent.daemon.operation.DependenciesBesideOneMember.request;
+import static io.etcdagent.daemon.operation.EngineFixture.NODE;
+import static io.etcdagent.daemon.operation.EngineFixture.checkpoint;
+import static io.etcdagent.daemon.operation.EngineFixture.newCheckpoint;
+import static io.etcdagent.daemon.operation.EngineFixture.request;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import io.etcdagent.daemon.operation.OperationHistory.Saved;
+import io.etcdagent.daemon.operation.OperationHistory.SavedOperation;
 import io.etcdagent.daemon.testing.TestTime;
 import io.etcdagent.daemon.time.Heartbeat;
 import io.etcdagent.daemon.time.Time;
@@ -55,7 +55,7 @@ final class OperationHistoryTest {
     }
 
     /** The operations that the agent knows after a restart. */
-    private List<Saved> newestFirst() {
+    private List<SavedOperation> newestFirst() {
         history.close();
         open();
         return history.read();
@@ -65,18 +65,18 @@ final class OperationHistoryTest {
      * The newest operation after a restart, once every event is saved: on a busy disk the last events are written after
      * the agent has ended.
      */
-    private Saved afterARestart(OperationEvents events) {
+    private SavedOperation afterARestart(OperationEvents events) {
         history.close();
         open();
         return Await.until(
                 "every event is saved",
                 SOON,
                 () -> history.read().get(0),
-                saved -> saved.events().equals(events.kept()));
+                saved -> saved.events().equals(events.retainedEvents()));
     }
 
     private OperationEvents events(String id) {
-        return new OperationEvents(accepted(id, request(OperationKind.RESTART)), NODE.memberName(), pulse(), time);
+        return new OperationEvents(newCheckpoint(id, request(OperationKind.RESTART)), NODE.memberName(), pulse(), time);
     }
 
     private static Heartbeat pulse() {
@@ -96,33 +96,35 @@ final class OperationHistoryTest {
     @Test
     void ofAnOperationThatWasCutOffTheJournalAndCrashRecoveryTellTheOutcome() {
         PendingWork nothing = new PendingWork.None();
-        JournalEntry cutOff = left(OperationKind.RESTART, Phase.START, null, null);
-        JournalEntry stop = left(OperationKind.STOP, Phase.HOOK, null, null);
+        OperationCheckpoint cutOff = checkpoint(OperationKind.RESTART, Phase.START, null, null);
+        OperationCheckpoint stop = checkpoint(OperationKind.STOP, Phase.HOOK, null, null);
 
-        assertOutcome(OperationState.SUCCEEDED, "", cutOff.ended(OperationState.SUCCEEDED), nothing);
+        assertOutcome(OperationState.SUCCEEDED, "", cutOff.withState(OperationState.SUCCEEDED), nothing);
         assertOutcome(
-                OperationState.FAILED, "what was left to do is done", cutOff.ended(OperationState.FAILED), nothing);
+                OperationState.FAILED, "what was left to do is done", cutOff.withState(OperationState.FAILED), nothing);
         assertOutcome(
                 OperationState.FAILED,
                 "nothing was stopped",
-                cutOff.at(Phase.RECORD).ended(OperationState.FAILED),
+                cutOff.withPhase(Phase.RECORD).withState(OperationState.FAILED),
                 nothing);
         assertOutcome(
                 OperationState.SUCCEEDED,
                 "the host was rebooted, and m1 (8000000000000001) is healthy again",
-                left(OperationKind.RESTART, Phase.CLEANUP, null, "reboot").ended(OperationState.SUCCEEDED),
+                checkpoint(OperationKind.RESTART, Phase.CLEANUP, null, "reboot").withState(OperationState.SUCCEEDED),
                 nothing);
-        assertOutcome(OperationState.RUNNING, "finishing the operation", cutOff, new PendingWork.NotBack("down"));
-        assertOutcome(OperationState.SUCCEEDED, "kept down", stop, new PendingWork.StoppedOnPurpose("kept down"));
+        assertOutcome(
+                OperationState.RUNNING, "finishing the operation", cutOff, new PendingWork.MemberUnhealthy("down"));
+        assertOutcome(OperationState.SUCCEEDED, "kept down", stop, new PendingWork.Maintenance("kept down"));
 
         // The journal has only the entry of the newest operation that wrote one.
-        OperationResult unknown = OperationHistory.outcome(events("op-2").view(), Optional.of(cutOff), nothing);
+        OperationResult unknown =
+                OperationHistory.resultAfterAgentRestart(events("op-2").view(), Optional.of(cutOff), nothing);
         assertTrue(unknown.message().contains("the result could not be saved"), unknown::toString);
     }
 
-    private void assertOutcome(OperationState state, String words, JournalEntry entry, PendingWork pending) {
+    private void assertOutcome(OperationState state, String words, OperationCheckpoint entry, PendingWork pending) {
         OperationEvents events = new OperationEvents(entry, NODE.memberName(), pulse(), time);
-        OperationResult outcome = OperationHistory.outcome(events.view(), Optional.of(entry), pending);
+        OperationResult outcome = OperationHistory.resultAfterAgentRestart(events.view(), Optional.of(entry), pending);
         assertEquals(state, outcome.state(), outcome::toString);
         assertTrue(outcome.message().contains(words), outcome::toString);
     }
@@ -132,11 +134,11 @@ final class OperationHistoryTest {
         OperationEvents events = written(ID);
         Path inTheWay = Files.createDirectory(state.resolve("operations").resolve(ID + ".json.new"));
         try (LogCapture log = LogCapture.of(OperationHistory.class.getName())) {
-            events.enter(Phase.CHECK, "asking");
+            events.enterPhase(Phase.CHECK, "asking");
             Await.until("that event could not be written", SOON, log::lines, lines -> !lines.isEmpty());
         }
         Files.delete(inTheWay);
-        events.end(OperationResult.of(OperationState.SUCCEEDED, "done"));
+        events.complete(OperationResult.of(OperationState.SUCCEEDED, "done"));
 
         afterARestart(events);
     }
@@ -144,12 +146,12 @@ final class OperationHistoryTest {
     @Test
     void afterARestartEveryEventAndTheKeyAreKnownAndTheNumbersGoOn() {
         OperationEvents before = written(ID);
-        before.enter(Phase.CHECK, "asking");
-        Saved saved = afterARestart(before);
+        before.enterPhase(Phase.CHECK, "asking");
+        SavedOperation saved = afterARestart(before);
         assertEquals(KEY, Optional.ofNullable(saved.key()));
         OperationEvents next = new OperationEvents(saved.events(), pulse(), time);
         history.saveFutureEvents(next, KEY);
-        next.say("finishing");
+        next.reportProgress("finishing");
 
         List<OperationEvent> events = afterARestart(next).events();
         assertEquals(
@@ -178,13 +180,14 @@ final class OperationHistoryTest {
     @Test
     void anOperationThatTellsForDaysKeepsItsNewestEvents() {
         OperationEvents events = written(ID);
-        for (int i = 0; i < 2 * OperationEvents.KEPT; i++) {
-            events.say("waiting, " + i);
+        for (int i = 0; i < 2 * OperationEvents.MAX_EVENTS; i++) {
+            events.reportProgress("waiting, " + i);
         }
-        assertEquals(OperationEvents.KEPT, events.kept().size());
-        assertEquals(2L * OperationEvents.KEPT + 1, events.newest());
+        assertEquals(OperationEvents.MAX_EVENTS, events.retainedEvents().size());
+        assertEquals(2L * OperationEvents.MAX_EVENTS + 1, events.latestSequence());
         assertEquals(
-                events.newest() - OperationEvents.KEPT + 1, events.kept().get(0).sequence());
+                events.latestSequence() - OperationEvents.MAX_EVENTS + 1,
+                events.retainedEvents().get(0).sequence());
         afterARestart(events);
     }
 
@@ -192,7 +195,7 @@ final class OperationHistoryTest {
     void aDiskThatTakesNothingKeepsNothingFromGoingOn() throws Exception {
         Files.writeString(state.resolve("operations"), "in the way");
         OperationEvents events = written(ID);
-        events.end(OperationResult.of(OperationState.SUCCEEDED, "done"));
+        events.complete(OperationResult.of(OperationState.SUCCEEDED, "done"));
         assertEquals(OperationState.SUCCEEDED, events.view().state());
         assertEquals(List.of(), newestFirst());
     }
@@ -200,12 +203,12 @@ final class OperationHistoryTest {
     @Test
     void whoFollowsAfterAnEventIsGivenTheNextOnesOnly() {
         OperationEvents events = events(ID);
-        events.enter(Phase.CHECK, "asking");
-        events.enter(Phase.RECORD, "marking");
+        events.enterPhase(Phase.CHECK, "asking");
+        events.enterPhase(Phase.RECORD, "marking");
         List<Long> told = new ArrayList<>();
 
-        events.listen(2, event -> told.add(event.sequence()));
-        events.end(OperationResult.of(OperationState.SUCCEEDED, "done"));
+        events.subscribe(2, event -> told.add(event.sequence()));
+        events.complete(OperationResult.of(OperationState.SUCCEEDED, "done"));
 
         assertEquals(List.of(3L, 4L), told);
     }
@@ -215,11 +218,11 @@ final class OperationHistoryTest {
         try (LogCapture audit = LogCapture.of("audit")) {
             OperationEvents events = events(ID);
             List<String> atTheEnd = new ArrayList<>();
-            events.listen(events.newest(), event -> atTheEnd.addAll(audit.lines()));
+            events.subscribe(events.latestSequence(), event -> atTheEnd.addAll(audit.lines()));
 
-            events.enter(Phase.CHECK, "asking");
+            events.enterPhase(Phase.CHECK, "asking");
             assertEquals(List.of(), audit.lines());
-            events.end(OperationResult.of(OperationState.FAILED, "no quorum"));
+            events.complete(OperationResult.of(OperationState.FAILED, "no quorum"));
 
             String line = "nobody restart " + ID + " of m1 (8000000000000001) -> failed in phase check: no quorum";
             assertEquals(List.of(line), atTheEnd);

@@ -1,8 +1,8 @@
 package io.etcdagent.daemon.operation;
 
-import static io.etcdagent.daemon.operation.DependenciesBesideOneMember.NODE;
-import static io.etcdagent.daemon.operation.DependenciesBesideOneMember.accepted;
-import static io.etcdagent.daemon.operation.DependenciesBesideOneMember.request;
+import static io.etcdagent.daemon.operation.EngineFixture.NODE;
+import static io.etcdagent.daemon.operation.EngineFixture.newCheckpoint;
+import static io.etcdagent.daemon.operation.EngineFixture.request;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertNotEquals;
 import static org.junit.jupiter.api.Assertions.assertSame;
@@ -10,7 +10,7 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.etcd.EtcdException;
-import io.etcdagent.daemon.operation.DependenciesBesideOneMember.MemoryJournal;
+import io.etcdagent.daemon.operation.EngineFixture.InMemoryOperationStore;
 import io.etcdagent.daemon.testing.QuickTime;
 import io.etcdagent.daemon.testing.TestConnections;
 import io.etcdagent.daemon.time.Heartbeat;
@@ -43,14 +43,14 @@ class OperationRunTest {
     private final Time time = new QuickTime(now::get, pause -> now.addAndGet(pause.toNanos()));
     private final Heartbeat pulse = new Heartbeat(time::nanos);
     private final TestConnections connections = TestConnections.plain();
-    private final Dependencies dependencies = new DependenciesBesideOneMember(
+    private final Dependencies dependencies = new EngineFixture(
                     connections, URI.create("http://127.0.0.1:1"), Duration.ofSeconds(1))
             .with(
-                    new WatchedUnit(time::nanos),
+                    new RecordingUnit(time::nanos),
                     () -> {
                         throw new AssertionError("nobody looks in this test");
                     },
-                    new MemoryJournal(),
+                    new InMemoryOperationStore(),
                     time);
     private final OperationRun run = run();
 
@@ -61,13 +61,13 @@ class OperationRunTest {
 
     @Test
     void whatWasCancelledCannotBeCommitted() {
-        assertFalse(run.isCancelled());
+        assertFalse(run.isCanceled());
 
         assertTrue(run.cancel());
         assertTrue(run.cancel(), "saying it twice is saying it once");
 
         assertThrows(OperationAbortedException.class, run::commit);
-        assertTrue(run.isCancelled());
+        assertTrue(run.isCanceled());
     }
 
     @Test
@@ -76,7 +76,7 @@ class OperationRunTest {
         run.commit();
 
         assertFalse(run.cancel());
-        assertFalse(run.isCancelled());
+        assertFalse(run.isCanceled());
     }
 
     @Test
@@ -122,7 +122,7 @@ class OperationRunTest {
     void whoWaitsForALongCallIsSeenToLive() throws Exception {
         Duration[] silence = {Duration.ZERO};
 
-        run.call("a long call", () -> {
+        run.callWithHeartbeat("a long call", () -> {
             Await.until("a minute passes", SOON, () -> now.get() > MINUTE.toNanos());
             silence[0] = pulse.timeSinceProgress();
         });
@@ -138,14 +138,14 @@ class OperationRunTest {
                 refused,
                 assertThrows(
                         EtcdException.class,
-                        () -> run.call("defragment", () -> {
+                        () -> run.callWithHeartbeat("defragment", () -> {
                             throw refused;
                         })));
     }
 
     private OperationRun run() {
         OperationRequest request = request(OperationKind.DEFRAGMENT);
-        JournalEntry entry = accepted("op-1", request);
+        OperationCheckpoint entry = newCheckpoint("op-1", request);
         OperationEvents events = new OperationEvents(entry, NODE.memberName(), pulse, time);
         return new OperationRun(entry, request, Duration.ZERO, NODE, events, dependencies);
     }

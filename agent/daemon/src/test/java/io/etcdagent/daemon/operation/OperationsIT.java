@@ -1,14 +1,14 @@
 package io.etcdagent.daemon.operation;
 
-import static io.etcdagent.daemon.operation.DependenciesBesideOneMember.left;
-import static io.etcdagent.daemon.operation.DependenciesBesideOneMember.request;
+import static io.etcdagent.daemon.operation.EngineFixture.checkpoint;
+import static io.etcdagent.daemon.operation.EngineFixture.request;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertNotEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.cluster.HealthObservation;
-import io.etcdagent.daemon.operation.DependenciesBesideOneMember.MemoryJournal;
+import io.etcdagent.daemon.operation.EngineFixture.InMemoryOperationStore;
 import io.etcdagent.daemon.testing.QuickTime;
 import io.etcdagent.daemon.testing.SampleCluster;
 import io.etcdagent.daemon.testing.SharedClusters;
@@ -51,18 +51,17 @@ class OperationsIT {
     private Path directory;
 
     private final TestConnections connections = TestConnections.plain();
-    private final DependenciesBesideOneMember beside;
-    private final MemoryJournal journal = new MemoryJournal();
+    private final EngineFixture beside;
+    private final InMemoryOperationStore journal = new InMemoryOperationStore();
 
     /** Holds every operation at its first look until it is released. */
     private final CountDownLatch mayLook = new CountDownLatch(1);
 
-    private final WatchedUnit unit = new WatchedUnit(System::nanoTime);
+    private final RecordingUnit unit = new RecordingUnit(System::nanoTime);
     private volatile Duration listAge = Duration.ZERO;
 
     OperationsIT(LocalCluster cluster) {
-        beside =
-                new DependenciesBesideOneMember(connections, cluster.endpoints().get(0), CALL);
+        beside = new EngineFixture(connections, cluster.endpoints().get(0), CALL);
     }
 
     @AfterEach
@@ -77,7 +76,7 @@ class OperationsIT {
             String first = rehearse(operations).id();
             CompletableFuture<OperationView> next = new CompletableFuture<>();
             // Runs on the thread that reports the end, as if that thread were preempted while a follower reacts.
-            operations.events(first).listen(event -> orderOnceEnded(event, operations, next));
+            operations.events(first).subscribe(event -> orderOnceEnded(event, operations, next));
             mayLook.countDown();
 
             String second = next.get(SOON.toSeconds(), TimeUnit.SECONDS).id();
@@ -87,11 +86,11 @@ class OperationsIT {
                     SOON,
                     () -> operations.events(second).view().state() != OperationState.RUNNING);
             Await.until("nothing is at work", SOON, () -> operations.current().isEmpty());
-            assertEquals(Optional.empty(), journal.entry, "of a rehearsal nothing is written down");
+            assertEquals(Optional.empty(), journal.checkpoint, "of a rehearsal nothing is written down");
         }
     }
 
-    private static OperationView rehearse(Operations operations) throws RequestRefused {
+    private static OperationView rehearse(Operations operations) throws RequestRefusedException {
         return operations.submit(REHEARSAL, "nobody", Duration.ZERO, Optional.empty());
     }
 
@@ -102,7 +101,7 @@ class OperationsIT {
         }
         try {
             next.complete(rehearse(operations));
-        } catch (RequestRefused e) {
+        } catch (RequestRefusedException e) {
             next.completeExceptionally(e);
         }
     }
@@ -113,7 +112,7 @@ class OperationsIT {
         Dependencies dependencies = beside.with(unit, this::look, journal, new SystemTime());
         try (Operations operations = started(dependencies)) {
             beside.writeRecord(OperationKind.RESTART, Phase.STOP);
-            unit.breakDown();
+            unit.stopAndRefuseStarts();
             assertNotUnlocked("is about to be stopped", dependencies, operations);
 
             rehearse(operations);
@@ -123,10 +122,10 @@ class OperationsIT {
     }
 
     private void assertNotUnlocked(String why, Dependencies dependencies, Operations operations) throws Exception {
-        Unlock unlock = new Unlock(dependencies, operations);
+        DisruptionUnlocker unlock = new DisruptionUnlocker(dependencies, operations);
 
-        RequestRefused refused =
-                assertThrows(RequestRefused.class, () -> unlock.unlock("op-1", "a test", "nobody", false));
+        RequestRefusedException refused =
+                assertThrows(RequestRefusedException.class, () -> unlock.unlock("op-1", "a test", "nobody", false));
 
         assertTrue(refused.words().contains(why), refused.words());
         assertTrue(beside.hasRecord());
@@ -145,14 +144,14 @@ class OperationsIT {
                     () -> operations.list().stream().map(OperationView::state).toList(),
                     List.of(OperationState.FAILED)::equals);
             OperationEvents events = operations.events("op-1");
-            long newest = events.newest();
+            long newest = events.latestSequence();
 
             int before = pauses.get();
             Await.until("it has looked again", SOON, () -> pauses.get() >= before + 3);
-            assertEquals(newest, events.newest());
+            assertEquals(newest, events.latestSequence());
 
             now.addAndGet(Duration.ofSeconds(10).toNanos());
-            Await.until("it is tried again", SOON, () -> events.newest() > newest);
+            Await.until("it is tried again", SOON, () -> events.latestSequence() > newest);
         }
     }
 
@@ -162,9 +161,9 @@ class OperationsIT {
         listAge = Duration.ofMinutes(5);
         mayLook.countDown();
         try (Operations operations = recovering(new SystemTime())) {
-            Await.until("it waits", SOON, () -> operations.pendingWork() instanceof PendingWork.NotBack);
+            Await.until("it waits", SOON, () -> operations.pendingWork() instanceof PendingWork.MemberUnhealthy);
 
-            operations.refuseRegardlessOfGates(request(OperationKind.REBUILD));
+            operations.checkAdmissible(request(OperationKind.REBUILD));
 
             assertEquals(Optional.empty(), operations.current());
         }
@@ -175,9 +174,9 @@ class OperationsIT {
     void aRebuildWhoseEtcdDoesNotServeHoldsUpNoOtherRebuild() throws Exception {
         mayLook.countDown();
         try (Operations operations = resuming(OperationKind.REBUILD, Phase.START, new SystemTime())) {
-            Await.until("it waits", SOON, () -> operations.pendingWork() instanceof PendingWork.NotBack);
+            Await.until("it waits", SOON, () -> operations.pendingWork() instanceof PendingWork.MemberUnhealthy);
 
-            operations.refuseRegardlessOfGates(request(OperationKind.REBUILD));
+            operations.checkAdmissible(request(OperationKind.REBUILD));
 
             assertEquals(Optional.empty(), operations.current());
         }
@@ -190,10 +189,9 @@ class OperationsIT {
 
     /** Operations of an agent whose earlier process died in this phase. No etcd answers. */
     private Operations resuming(OperationKind kind, Phase phase, Time time) {
-        journal.entry = Optional.of(left(kind, phase, null, null));
-        Operations operations =
-                operations(new DependenciesBesideOneMember(connections, URI.create("http://127.0.0.1:1"), CALL)
-                        .with(unit, this::look, journal, time));
+        journal.checkpoint = Optional.of(checkpoint(kind, phase, null, null));
+        Operations operations = operations(new EngineFixture(connections, URI.create("http://127.0.0.1:1"), CALL)
+                .with(unit, this::look, journal, time));
         operations.start();
         return operations;
     }
@@ -202,14 +200,14 @@ class OperationsIT {
     private Operations started(Dependencies dependencies) {
         Operations operations = operations(dependencies);
         operations.start();
-        Await.until("they have looked", SOON, operations::looked);
+        Await.until("they have looked", SOON, operations::hasCheckedPendingWork);
         return operations;
     }
 
     private Operations operations(Dependencies dependencies) {
         return new Operations(
                 dependencies,
-                DependenciesBesideOneMember.procedures(dependencies),
+                EngineFixture.procedures(dependencies),
                 new OperationHistory(directory, dependencies.time()),
                 kind -> event -> {});
     }

@@ -10,48 +10,48 @@ import org.junit.jupiter.api.Test;
 class RescueTimerRenewalTest {
 
     private final AtomicLong now = new AtomicLong();
-    private final WatchedUnit unit = new WatchedUnit(now::get);
+    private final RecordingUnit unit = new RecordingUnit(now::get);
     private final RescueTimerRenewal timer = new RescueTimerRenewal(unit, new TestTime(now::get));
 
     @Test
     void whatWasJustArmedByAnotherIsArmedAnewAfterAMinute() {
-        timer.armed();
-        timer.renew();
-        assertEquals(0, unit.armed().size());
+        timer.markArmed();
+        timer.renewIfDue();
+        assertEquals(0, unit.armTimes().size());
 
         pass(Duration.ofMinutes(1));
-        timer.renew();
-        timer.renew();
+        timer.renewIfDue();
+        timer.renewIfDue();
 
-        assertEquals(1, unit.armed().size());
+        assertEquals(1, unit.armTimes().size());
     }
 
     /** For instance by a defragmentation, which never stops etcd. */
     @Test
     void whatWasNeverArmedIsNeitherRenewedNorUndone() {
-        timer.renew();
+        timer.renewIfDue();
         pass(Duration.ofMinutes(1));
-        timer.renew();
-        timer.undo();
+        timer.renewIfDue();
+        timer.disarmIfStarted();
 
-        assertEquals(0, unit.armed().size());
-        assertEquals(0, unit.disarmed());
+        assertEquals(0, unit.armTimes().size());
+        assertEquals(0, unit.disarmCount());
     }
 
     @Test
     void aTimerThatCouldNotBeArmedIsTriedAgainLongBeforeItElapses() {
-        unit.refuseTimer(true);
-        timer.begin();
-        unit.refuseTimer(false);
-        timer.renew();
-        assertEquals(1, unit.armed().size());
+        unit.setArmFails(true);
+        timer.ensureStarted();
+        unit.setArmFails(false);
+        timer.renewIfDue();
+        assertEquals(1, unit.armTimes().size());
 
         pass(Duration.ofSeconds(10));
-        timer.renew();
+        timer.renewIfDue();
         pass(Duration.ofSeconds(10));
-        timer.renew();
+        timer.renewIfDue();
 
-        assertEquals(2, unit.armed().size());
+        assertEquals(2, unit.armTimes().size());
     }
 
     private void pass(Duration time) {

@@ -1,7 +1,7 @@
 package io.etcdagent.daemon.operation;
 
-import static io.etcdagent.daemon.operation.DependenciesBesideOneMember.KEYS;
-import static io.etcdagent.daemon.operation.DependenciesBesideOneMember.request;
+import static io.etcdagent.daemon.operation.EngineFixture.KEYS;
+import static io.etcdagent.daemon.operation.EngineFixture.request;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
@@ -230,11 +230,11 @@ final class RestartIT {
     private OperationView carryOut(OperationKind kind) throws Exception {
         try (TestConnections connections = TestConnections.plain()) {
             Time time = new TestTime(now::get);
-            Dependencies dependencies = new DependenciesBesideOneMember(connections, etcd, SOON)
-                    .with(unit, () -> look(unit), new TestedJournal(), time);
+            Dependencies dependencies =
+                    new EngineFixture(connections, etcd, SOON).with(unit, () -> look(unit), new TestedJournal(), time);
             try (Operations operations = new Operations(
                     dependencies,
-                    DependenciesBesideOneMember.procedures(dependencies),
+                    EngineFixture.procedures(dependencies),
                     new OperationHistory(directory, time),
                     any -> event -> {})) {
                 operations.start();
@@ -248,7 +248,7 @@ final class RestartIT {
         }
     }
 
-    private OperationView carryOut(OperationKind kind, Operations operations) throws RequestRefused {
+    private OperationView carryOut(OperationKind kind, Operations operations) throws RequestRefusedException {
         String id = operations
                 .submit(request(kind), "nobody", Duration.ZERO, Optional.empty())
                 .id();
@@ -283,19 +283,19 @@ final class RestartIT {
         return (unit.running ? seen : seen.silent(1)).seen();
     }
 
-    private final class TestedJournal implements Journal {
+    private final class TestedJournal implements OperationStore {
 
-        private final Journal file = Journal.in(new AtomicFile(directory.resolve("journal.json")));
+        private final OperationStore file = OperationStore.of(new AtomicFile(directory.resolve("journal.json")));
 
         @Override
-        public Optional<JournalEntry> read() throws JournalException {
+        public Optional<OperationCheckpoint> read() throws OperationStoreException {
             return file.read();
         }
 
         @Override
-        public void write(JournalEntry entry) throws JournalException {
+        public void write(OperationCheckpoint entry) throws OperationStoreException {
             if (!goesWell("write " + entry.phase().wireName())) {
-                throw new JournalException("the disk is full", new IOException("a test"));
+                throw new OperationStoreException("the disk is full", new IOException("a test"));
             }
             file.write(entry);
         }

@@ -22,7 +22,7 @@ class SafeStopTest {
     }
 
     private static Optional<MemberId> afterFirst(MemberObservation... seen) {
-        return SafeStop.newLeader(Seen.by(1, seen), Seen.id(1))
+        return SafeStop.selectNewLeader(Seen.by(1, seen), Seen.id(1))
                 .map(next -> next.member().id());
     }
 }

@@ -3,7 +3,7 @@ package io.etcdagent.daemon.rollout;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 
-import io.etcdagent.daemon.operation.RequestRefused;
+import io.etcdagent.daemon.operation.RequestRefusedException;
 import io.etcdagent.daemon.testing.SampleCluster;
 import io.etcdagent.protocol.RolloutRequest;
 import io.etcdagent.protocol.RolloutView.RolloutMemberState;
@@ -19,7 +19,7 @@ final class RolloutPlannerTest {
     private final SampleCluster cluster = SampleCluster.of(3).learner(4).runs(2, "3.5.16");
 
     private List<RolloutMemberView> plan(@Nullable List<String> chosen, @Nullable String olderThan)
-            throws RequestRefused {
+            throws RequestRefusedException {
         RolloutRequest request = RolloutRequest.defaults()
                 .withMembers(chosen)
                 .withIfVersionOlderThan(olderThan)
@@ -32,13 +32,13 @@ final class RolloutPlannerTest {
     }
 
     private String rejection(List<String> chosen) {
-        RequestRefused rejected = assertThrows(RequestRefused.class, () -> plan(chosen, null));
-        assertEquals(RequestRefused.Why.UNSUPPORTED, rejected.why());
+        RequestRefusedException rejected = assertThrows(RequestRefusedException.class, () -> plan(chosen, null));
+        assertEquals(RequestRefusedException.Reason.UNSUPPORTED, rejected.reason());
         return rejected.words();
     }
 
     @Test
-    void everyVoterIsMeantFollowersByIdTheLeaderLast() throws RequestRefused {
+    void everyVoterIsMeantFollowersByIdTheLeaderLast() throws RequestRefusedException {
         List<RolloutMemberView> plan = plan(null, null);
 
         assertEquals(List.of("m2", "m3", "m1"), names(plan));
@@ -51,7 +51,7 @@ final class RolloutPlannerTest {
     }
 
     @Test
-    void thoseNamedByNameOrIdAreMeantOnceEach() throws RequestRefused {
+    void thoseNamedByNameOrIdAreMeantOnceEach() throws RequestRefusedException {
         assertEquals(List.of("m3", "m1"), names(plan(List.of("m1", "8000000000000003", "m3"), null)));
     }
 
@@ -74,7 +74,7 @@ final class RolloutPlannerTest {
     }
 
     @Test
-    void whatRunsThatVersionIsSkippedAndSaysSo() throws RequestRefused {
+    void whatRunsThatVersionIsSkippedAndSaysSo() throws RequestRefusedException {
         List<RolloutMemberView> plan = plan(null, "3.5");
 
         assertEquals(
@@ -89,8 +89,8 @@ final class RolloutPlannerTest {
     void aVersionThatNobodyKnowsIsNotGuessed() {
         cluster.silent(3);
 
-        RequestRefused rejected = assertThrows(RequestRefused.class, () -> plan(null, "3.5.0"));
+        RequestRefusedException rejected = assertThrows(RequestRefusedException.class, () -> plan(null, "3.5.0"));
 
-        assertEquals(RequestRefused.Why.NOT_READY, rejected.why());
+        assertEquals(RequestRefusedException.Reason.NOT_READY, rejected.reason());
     }
 }

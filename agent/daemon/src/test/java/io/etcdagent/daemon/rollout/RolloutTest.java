@@ -21,7 +21,7 @@ import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.MemberList;
-import io.etcdagent.daemon.operation.RequestRefused;
+import io.etcdagent.daemon.operation.RequestRefusedException;
 import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.protocol.RolloutView.RolloutMemberState;
 import io.etcdagent.protocol.RolloutView.RolloutMemberView;
@@ -217,7 +217,8 @@ final class RolloutTest {
 
         Rollout pausedAgain = Example.at(resumed, M2, FAILED, 3).concluded("second");
 
-        RequestRefused refused = assertThrows(RequestRefused.class, () -> pausedAgain.requirePause("first"));
+        RequestRefusedException refused =
+                assertThrows(RequestRefusedException.class, () -> pausedAgain.requirePause("first"));
         assertTrue(refused.words().startsWith("rollout r1 was paused again at second ("), refused.words());
     }
 
@@ -228,10 +229,10 @@ final class RolloutTest {
         assertEquals("aborted by uid 0: enough", aborted.view().message());
         assertEquals(NOW, aborted.view().endedAt());
 
-        RequestRefused refused =
-                assertThrows(RequestRefused.class, () -> aborted.changed(wanted, "uid 0", "", "later"));
+        RequestRefusedException refused =
+                assertThrows(RequestRefusedException.class, () -> aborted.changed(wanted, "uid 0", "", "later"));
 
-        assertEquals(RequestRefused.Why.CONFLICT, refused.why());
+        assertEquals(RequestRefusedException.Reason.CONFLICT, refused.reason());
         assertTrue(refused.words().startsWith("rollout r1 was aborted (aborted by uid 0: enough)"), refused.words());
         assertSame(aborted, aborted.changed(RolloutState.ABORTED, "uid 0", "", "later"));
     }

@@ -10,7 +10,7 @@ import io.etcdagent.daemon.coordination.VersionedJson;
 import io.etcdagent.daemon.etcd.Alarm;
 import io.etcdagent.daemon.etcd.KeyValue;
 import io.etcdagent.daemon.etcd.MemberId;
-import io.etcdagent.daemon.operation.RequestRefused;
+import io.etcdagent.daemon.operation.RequestRefusedException;
 import io.etcdagent.daemon.preflight.PreflightFinding;
 import io.etcdagent.daemon.rollout.Rollout;
 import io.etcdagent.daemon.simulation.SimulatedEtcd.Phase;
@@ -166,7 +166,7 @@ class AgentsSimulationTest {
         // What operators request. Each request has its own thread of the agent, as in reality.
 
         private interface Question {
-            void ask(SimulatedAgent agent) throws RequestRefused;
+            void ask(SimulatedAgent agent) throws RequestRefusedException;
         }
 
         private void ask(String what, Question question) {
@@ -180,7 +180,7 @@ class AgentsSimulationTest {
             try {
                 question.ask(asked);
                 scheduler.note(what + ": accepted");
-            } catch (RequestRefused e) {
+            } catch (RequestRefusedException e) {
                 scheduler.note(what + ": " + e.getMessage());
             }
             unanswered--;

@@ -109,26 +109,26 @@ class SafetyRulesTest {
                     new Change(
                             "operation/RestartOperation",
                             "return run.undo(e);",
-                            "stop.leaveQueue(); return run.undo(e);")),
+                            "stop.releaseLock(); return run.undo(e);")),
             new Rule(
                     "between stop and start nothing is written",
                     Simulation.AGENTS,
-                    new Change("operation/MemberStart", "member.startUnlessRunning();", "")),
+                    new Change("operation/MemberStart", "member.startIfNotRunning();", "")),
             new Rule(
                     "before the stop a phase that cannot be written is not taken",
                     Simulation.AGENTS,
                     new Change(
                             "operation/OperationRun",
-                            "catch (JournalException | CoordinationException e) { throw OperationAbortedException.failed(e); }",
-                            "catch (JournalException | CoordinationException e) {"
+                            "catch (OperationStoreException | CoordinationException e) { throw OperationAbortedException.failed(e); }",
+                            "catch (OperationStoreException | CoordinationException e) {"
                                     + " log.warn(\"it is taken all the same\"); }")),
             new Rule(
                     "the stop is written down before the last look",
                     Simulation.AGENTS,
                     new Change(
                             "operation/RestartOperation",
-                            "run.begin(Phase.STOP, \"stopping etcd\"); stop.recheckAndCommit();",
-                            "stop.recheckAndCommit(); run.begin(Phase.STOP, \"stopping etcd\");")),
+                            "run.enterPhase(Phase.STOP, \"stopping etcd\"); stop.recheckAndCommit();",
+                            "stop.recheckAndCommit(); run.enterPhase(Phase.STOP, \"stopping etcd\");")),
             new Rule(
                     "an agent that cannot start etcd lets the rescue timer elapse",
                     Simulation.RARE_TROUBLE,
@@ -162,7 +162,7 @@ class SafetyRulesTest {
                     Simulation.HARMFUL_START,
                     new Change(
                             "operation/EtcdStarter",
-                            "PreflightReport report = check();",
+                            "PreflightReport report = runPreflight();",
                             "PreflightReport report = PreflightReport.PASSED;")),
             // The restart lock.
             new Rule(

@@ -178,7 +178,7 @@ final class SimulatedAgent {
                 VERIFY_TIME,
                 STEP_TIME,
                 time);
-        Supplier<Optional<LocalNode>> configuredNode = () -> LocalNode.of(configured(), cluster(), host);
+        Supplier<Optional<LocalNode>> configuredNode = () -> LocalNode.fromConfiguration(configured(), cluster(), host);
         MemberData memberData = new MemberData(Optional.empty(), NO_DIRECTORY, time);
         RestoredData restoredData = new RestoredData(Optional.empty(), NO_DIRECTORY, List.of());
         StorageLimits storage = new StorageLimits(
@@ -274,7 +274,7 @@ final class SimulatedAgent {
     }
 
     private Optional<LocalNode> localNode() {
-        return LocalNode.answering(configured(), cluster(), host);
+        return LocalNode.fromRespondingMember(configured(), cluster(), host);
     }
 
     private Optional<ConfiguredMember> configured() {

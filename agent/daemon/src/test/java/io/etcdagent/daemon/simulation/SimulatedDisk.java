@@ -1,8 +1,8 @@
 package io.etcdagent.daemon.simulation;
 
-import io.etcdagent.daemon.operation.Journal;
-import io.etcdagent.daemon.operation.JournalEntry;
-import io.etcdagent.daemon.operation.JournalException;
+import io.etcdagent.daemon.operation.OperationCheckpoint;
+import io.etcdagent.daemon.operation.OperationStore;
+import io.etcdagent.daemon.operation.OperationStoreException;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.Phase;
 import java.io.IOException;
@@ -13,12 +13,12 @@ import java.util.function.Consumer;
  * A node's journal, on a disk that outlives the agent. If an agent crashes during a write, the next one finds the old
  * or the new entry.
  */
-final class SimulatedDisk implements Journal {
+final class SimulatedDisk implements OperationStore {
 
     private final Scheduler scheduler;
-    private Optional<JournalEntry> written = Optional.empty();
+    private Optional<OperationCheckpoint> written = Optional.empty();
     private long writtenAt;
-    private Consumer<JournalEntry> beforeWrite = entry -> {};
+    private Consumer<OperationCheckpoint> beforeWrite = entry -> {};
     private int refusals;
 
     SimulatedDisk(Scheduler scheduler) {
@@ -26,7 +26,7 @@ final class SimulatedDisk implements Journal {
     }
 
     /** Gets each entry that an agent is about to write, on the agent's thread. */
-    void beforeWrite(Consumer<JournalEntry> look) {
+    void beforeWrite(Consumer<OperationCheckpoint> look) {
         beforeWrite = look;
     }
 
@@ -36,7 +36,7 @@ final class SimulatedDisk implements Journal {
     }
 
     /** The present entry, for observers outside the agent. */
-    Optional<JournalEntry> last() {
+    Optional<OperationCheckpoint> last() {
         return written;
     }
 
@@ -56,19 +56,19 @@ final class SimulatedDisk implements Journal {
     }
 
     @Override
-    public Optional<JournalEntry> read() {
+    public Optional<OperationCheckpoint> read() {
         scheduler.note("reads its journal");
         return written;
     }
 
     @Override
-    public void write(JournalEntry entry) throws JournalException {
+    public void write(OperationCheckpoint entry) throws OperationStoreException {
         beforeWrite.accept(entry);
         scheduler.handOver("writes its journal:", entry);
         if (refusals > 0) {
             refusals--;
             IOException full = new IOException("No space left on device");
-            throw new JournalException("the journal cannot be written: " + full.getMessage(), full);
+            throw new OperationStoreException("the journal cannot be written: " + full.getMessage(), full);
         }
         written = Optional.of(entry);
         writtenAt = scheduler.nanos();

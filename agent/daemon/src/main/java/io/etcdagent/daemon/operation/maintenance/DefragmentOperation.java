@@ -45,25 +45,25 @@ final class DefragmentOperation extends Operation {
 
     @Override
     protected OperationResult dryRun() {
-        run.events().enter(Phase.CHECK, "checking the gates for a dry run");
-        return endOfDryRun(gates.dryRun(run.request()));
+        run.events().enterPhase(Phase.CHECK, "checking the gates for a dry run");
+        return dryRunResult(gates.dryRun(run.request()));
     }
 
     @Override
     protected OperationResult run() throws InterruptedException {
         try {
-            stop.joinQueue();
+            stop.acquireLock();
             stop.awaitGates();
             stop.transferLeadership();
             stop.writeRecord();
-            run.begin(Phase.DEFRAGMENT, "defragmenting the backend file");
+            run.enterPhase(Phase.DEFRAGMENT, "defragmenting the backend file");
             MemberStatus before = statusBefore();
             stop.recheckAndCommit();
             return verify(before, defragment(deps.localMember(), run.node().label(), before, run));
         } catch (OperationAbortedException e) {
             return run.undo(e);
         } finally {
-            stop.leaveQueue();
+            stop.releaseLock();
         }
     }
 
@@ -86,10 +86,10 @@ final class DefragmentOperation extends Operation {
     static String defragment(EtcdConnection member, String label, MemberStatus before, OperationRun run)
             throws InterruptedException {
         Duration timeout = before.timeToReadAll();
-        run.say(label + " is rewriting its backend file of " + FileSize.format(before.dbSize())
+        run.reportProgress(label + " is rewriting its backend file of " + FileSize.format(before.dbSize())
                 + " and does not answer until it is done; the timeout is " + timeout.toSeconds() + " s");
         try {
-            run.call("defragment", () -> member.defragment(timeout));
+            run.callWithHeartbeat("defragment", () -> member.defragment(timeout));
             return "";
         } catch (EtcdException e) {
             log.warn("the request to defragment {} failed: {}", label, e.getMessage());
@@ -99,7 +99,7 @@ final class DefragmentOperation extends Operation {
 
     /** Verifies the member even if the call failed. The start gates stay closed while it is still defragmenting. */
     private OperationResult verify(MemberStatus before, String problem) throws InterruptedException {
-        run.goOn(Phase.VERIFY, "waiting for the start gates");
+        run.advance(Phase.VERIFY, "waiting for the start gates");
         List<GateView> closed = MemberStart.of(run).awaitHealthy(deps.time().after(deps.verifyTimeout()));
         if (!closed.isEmpty()) {
             return OperationResult.unfinished(

@@ -78,7 +78,7 @@ final class NospaceOperation extends Operation {
     @Override
     protected OperationResult run() throws InterruptedException {
         try {
-            run.begin(Phase.CHECK, "checking the gates");
+            run.enterPhase(Phase.CHECK, "checking the gates");
             ClusterView before = lookOrRefuse();
             tellPlan(before);
             long compacted = compact();
@@ -103,7 +103,7 @@ final class NospaceOperation extends Operation {
     /** Reports what would be done and which gates are closed. Changes nothing. */
     @Override
     protected OperationResult dryRun() {
-        run.events().enter(Phase.CHECK, "checking the gates for a dry run");
+        run.events().enterPhase(Phase.CHECK, "checking the gates for a dry run");
         try {
             tellPlan(lookOrRefuse());
             return OperationResult.of(OperationState.SUCCEEDED, "dry run: all gates are open; " + run.nothingDone());
@@ -180,7 +180,7 @@ final class NospaceOperation extends Operation {
         OptionalLong configured = storage.quota().get();
         quota = configured.orElse(0) < 0 ? OptionalLong.of(Long.MAX_VALUE) : configured;
         List<MemberObservation> members = inOrder(cluster);
-        run.say("plan: "
+        run.reportProgress("plan: "
                 + cluster.alarms().stream()
                         .map(alarm -> alarm.kind() + " at " + cluster.label(alarm.member()))
                         .collect(Collectors.joining(", "))
@@ -190,17 +190,18 @@ final class NospaceOperation extends Operation {
                         : configured.getAsLong() < 0 ? "off" : FileSize.format(configured.getAsLong()))
                 + "; the backend files: "
                 + members.stream().map(NospaceOperation::sizes).collect(Collectors.joining(", ")));
-        run.say("plan: compact the history before revision " + compactTo(newest) + " (the newest is " + newest
-                + "): all current values stay; older revisions are gone for good, and a watch or read that"
-                + " asks for one fails and must start again");
-        run.say("plan: defragment one member at a time, which does not answer meanwhile: "
+        run.reportProgress(
+                "plan: compact the history before revision " + compactTo(newest) + " (the newest is " + newest
+                        + "): all current values stay; older revisions are gone for good, and a watch or read that"
+                        + " asks for one fails and must start again");
+        run.reportProgress("plan: defragment one member at a time, which does not answer meanwhile: "
                 + members.stream().map(seen -> seen.member().label()).collect(Collectors.joining(", then "))
                 + "; if the first file does not get well below the quota, the others are left as they are");
         // Compaction lowers what a member needs, so the gate itself comes after it.
         Gate.failed(members.stream().map(member -> diskSpace(member, cluster)).toList())
-                .forEach(gate ->
-                        run.say("plan: unless compaction changes it, one member is skipped: " + gate.evidence()));
-        run.say("plan: disarm the alarms, and try a write at every member");
+                .forEach(gate -> run.reportProgress(
+                        "plan: unless compaction changes it, one member is skipped: " + gate.evidence()));
+        run.reportProgress("plan: disarm the alarms, and try a write at every member");
     }
 
     private GateView diskSpace(MemberObservation member, ClusterView cluster) {
@@ -227,11 +228,11 @@ final class NospaceOperation extends Operation {
 
     /** @return the revision before which the history is gone */
     private long compact() throws OperationAbortedException, InterruptedException {
-        run.begin(Phase.COMPACT, "compacting the history");
+        run.enterPhase(Phase.COMPACT, "compacting the history");
         try {
             long revision = compactTo(etcd.ask(CALL_TIMEOUT, EtcdConnection::revision));
             run.commit();
-            run.call("compact", () -> compact(revision));
+            run.callWithHeartbeat("compact", () -> compact(revision));
             return revision;
         } catch (EtcdException e) {
             throw OperationAbortedException.incomplete(
@@ -256,7 +257,7 @@ final class NospaceOperation extends Operation {
 
     /** @return how many members were defragmented */
     private int defragmentAll(long compacted) throws OperationAbortedException, InterruptedException {
-        run.begin(Phase.DEFRAGMENT, "defragmenting the members one at a time");
+        run.enterPhase(Phase.DEFRAGMENT, "defragmenting the members one at a time");
         Set<MemberId> visited = new HashSet<>();
         int done = 0;
         while (true) {
@@ -306,7 +307,7 @@ final class NospaceOperation extends Operation {
             throw OperationAbortedException.incomplete(
                     label + " was not defragmented, and no other member will be: " + problem);
         }
-        run.say(label + " is healthy again: its backend file went from " + FileSize.format(before) + " to "
+        run.reportProgress(label + " is healthy again: its backend file went from " + FileSize.format(before) + " to "
                 + FileSize.format(after));
         refuseIfTooLittleWasFreed(label, before, after, compacted);
         return true;
@@ -323,9 +324,9 @@ final class NospaceOperation extends Operation {
         boolean fits = quota.isPresent() && isWellBelow(status.dbSize(), quota.getAsLong());
         boolean isUnnecessary = diskSpace.passed() ? fits && !hasFreePages : fits || (quota.isEmpty() && !hasFreePages);
         if (isUnnecessary) {
-            run.say(member.member().label() + " is skipped: its backend file does not have to shrink");
+            run.reportProgress(member.member().label() + " is skipped: its backend file does not have to shrink");
         } else if (!diskSpace.passed()) {
-            run.say("skipped: " + diskSpace.evidence());
+            run.reportProgress("skipped: " + diskSpace.evidence());
             withoutRoom.add(diskSpace);
         }
         return isUnnecessary || !diskSpace.passed();
@@ -358,7 +359,7 @@ final class NospaceOperation extends Operation {
                 return;
             }
             last = inUse;
-            run.pause(COMPACTION_RESTS);
+            run.sleep(COMPACTION_RESTS);
         }
     }
 
@@ -377,8 +378,8 @@ final class NospaceOperation extends Operation {
                         + deps.verifyTimeout().toSeconds() + " s: " + Gate.summary(closed)
                         + "; no other member is defragmented");
             }
-            run.events().waitingFor(closed);
-            run.pause(LOOK_AGAIN);
+            run.events().reportWaiting(closed);
+            run.sleep(LOOK_AGAIN);
         }
     }
 
@@ -400,7 +401,7 @@ final class NospaceOperation extends Operation {
     // ---- disarm ----
 
     private OperationResult disarm(ClusterView cluster, long before, long compacted) throws OperationAbortedException {
-        run.begin(Phase.CLEANUP, "disarming the alarms, and trying a write at every member");
+        run.enterPhase(Phase.CLEANUP, "disarming the alarms, and trying a write at every member");
         try {
             for (Alarm alarm : cluster.alarms()) {
                 etcd.ask(CALL_TIMEOUT, (member, deadline) -> {

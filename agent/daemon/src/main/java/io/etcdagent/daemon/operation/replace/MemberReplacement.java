@@ -10,10 +10,10 @@ import io.etcdagent.daemon.etcd.MemberStatus;
 import io.etcdagent.daemon.gates.ConfiguredMember;
 import io.etcdagent.daemon.gates.Gate;
 import io.etcdagent.daemon.operation.Dependencies;
-import io.etcdagent.daemon.operation.JournalException;
 import io.etcdagent.daemon.operation.MemberStart;
 import io.etcdagent.daemon.operation.OperationResult;
 import io.etcdagent.daemon.operation.OperationRun;
+import io.etcdagent.daemon.operation.OperationStoreException;
 import io.etcdagent.daemon.operation.ReplacementPlan;
 import io.etcdagent.daemon.operation.SafeStop;
 import io.etcdagent.daemon.operation.replace.DataComparison.Outcome;
@@ -98,9 +98,9 @@ final class MemberReplacement {
     OperationResult begin(ReplacementPlan plan) throws InterruptedException {
         setPlan(plan);
         try {
-            run.goOnOnceWritten(Phase.REMOVE, "removing the dead member from the cluster");
+            run.advanceDurably(Phase.REMOVE, "removing the dead member from the cluster");
             run.takeOverRecord();
-        } catch (JournalException | CoordinationException e) {
+        } catch (OperationStoreException | CoordinationException e) {
             // The plan may have been saved nevertheless. If not, nothing was changed, and crash recovery will find that
             // out.
             return unfinished("the plan for the replacement could not be saved: " + e.getMessage());
@@ -131,9 +131,9 @@ final class MemberReplacement {
             if (before(Phase.VERIFY)) {
                 // Written again in any case, because the members may have changed.
                 writeJoinSettings();
-                run.goOn(Phase.START, "starting etcd without data");
+                run.advance(Phase.START, "starting etcd without data");
                 MemberStart member = MemberStart.of(run);
-                member.startUnlessRunning();
+                member.startIfNotRunning();
                 awaitCaughtUp(member);
                 if (!plan().staysLearner()) {
                     promote();
@@ -155,15 +155,15 @@ final class MemberReplacement {
     }
 
     ReplacementPlan plan() {
-        return Objects.requireNonNull(run.entry().replacement(), "The checkpoint has no replacement plan");
+        return Objects.requireNonNull(run.checkpoint().replacement(), "The checkpoint has no replacement plan");
     }
 
     private void setPlan(ReplacementPlan plan) {
-        run.updateCheckpoint(checkpoint -> checkpoint.replacing(plan));
+        run.updateCheckpoint(checkpoint -> checkpoint.withReplacement(plan));
     }
 
     private boolean before(Phase phase) {
-        return run.entry().phase().compareTo(phase) < 0;
+        return run.checkpoint().phase().compareTo(phase) < 0;
     }
 
     private static OperationResult unfinished(String words) {
@@ -193,15 +193,15 @@ final class MemberReplacement {
      */
     private boolean newMemberHasStarted() throws Unfinished, InterruptedException {
         Optional<Member> started = situation().newMember(plan()).filter(Member::started);
-        started.ifPresent(member -> run.say(
+        started.ifPresent(member -> run.reportProgress(
                 member.label() + " has already taken the place of the dead member, so its data stays where it is"));
         return started.isPresent();
     }
 
     private void onceWritten(Phase phase, String message) throws Unfinished {
         try {
-            run.goOnOnceWritten(phase, message);
-        } catch (JournalException e) {
+            run.advanceDurably(phase, message);
+        } catch (OperationStoreException e) {
             throw new Unfinished(e.getMessage());
         }
     }
@@ -239,9 +239,9 @@ final class MemberReplacement {
         // If there is data although the old data was moved, an etcd that was started in between has written it.
         boolean again = !keptData().isEmpty() && data.bytes() > 0;
         try {
-            List<Path> moved =
-                    data.moveAside(run.entry().memberId(), again ? OperationRun.seconds(deps.time()) : begunAt());
-            run.say(
+            List<Path> moved = data.moveAside(
+                    run.checkpoint().memberId(), again ? OperationRun.nowInSeconds(deps.time()) : begunAt());
+            run.reportProgress(
                     moved.isEmpty()
                             ? "there was no data to move aside"
                             : "kept: " + moved.stream().map(Path::toString).collect(Collectors.joining(", ")));
@@ -252,11 +252,11 @@ final class MemberReplacement {
 
     /** The old data. Its name has the dead member's ID and the time at which this operation began. */
     private List<Path> keptData() {
-        return data.kept(run.entry().memberId(), begunAt());
+        return data.kept(run.checkpoint().memberId(), begunAt());
     }
 
     private Instant begunAt() {
-        return Instant.parse(run.entry().startedAt());
+        return Instant.parse(run.checkpoint().startedAt());
     }
 
     // ---- add the new member ----
@@ -285,7 +285,7 @@ final class MemberReplacement {
                 }
             }
             setPlan(plan().withAdded(added.id().hex()));
-            run.becomes(added.id());
+            run.switchToMember(added.id());
             onceWritten(
                     Phase.ADD, "this node was added as " + run.node().label() + (added.learner() ? ", a learner" : ""));
         });
@@ -318,17 +318,17 @@ final class MemberReplacement {
 
     /** Waits until the new member has caught up, although etcd would promote it with nine tenths of the log. */
     private void awaitCaughtUp(MemberStart member) throws Unfinished, InterruptedException {
-        run.goOn(Phase.CATCH_UP, "waiting until it has caught up with the others");
+        run.advance(Phase.CATCH_UP, "waiting until it has caught up with the others");
         CatchUp catchUp = new CatchUp(run.node().member());
         Deadline sayAgain = deps.time().after(SAY_AGAIN);
         Deadline deadline = patience();
         while (true) {
-            run.pause(LOOK_AGAIN);
+            run.sleep(LOOK_AGAIN);
             CatchUp.Look look = catchUp.look(deps.cluster(), data.bytes());
             if (look.done()) {
                 return;
             }
-            member.keepStarted();
+            member.ensureRunning();
             if (look.progressed()) {
                 deadline = patience();
             }
@@ -337,7 +337,7 @@ final class MemberReplacement {
                         + deps.verifyTimeout().toSeconds() + " s: " + look.words() + lastLogLine());
             }
             if (sayAgain.isExpired()) {
-                run.say(look.words());
+                run.reportProgress(look.words());
                 sayAgain = deps.time().after(SAY_AGAIN);
             }
         }
@@ -355,7 +355,7 @@ final class MemberReplacement {
     }
 
     private void promote() throws Unfinished, InterruptedException {
-        run.goOn(Phase.PROMOTE, "promoting " + run.node().label() + " to a voter");
+        run.advance(Phase.PROMOTE, "promoting " + run.node().label() + " to a voter");
         MemberId id = run.node().member();
         until("it is a voter", () -> {
             Member entry = situation()
@@ -370,8 +370,8 @@ final class MemberReplacement {
     }
 
     private OperationResult verify() throws Unfinished, InterruptedException {
-        run.goOn(Phase.VERIFY, "waiting for the start gates");
-        List<GateView> closed = MemberStart.of(run).awaitBack(patience());
+        run.advance(Phase.VERIFY, "waiting for the start gates");
+        List<GateView> closed = MemberStart.of(run).startAndAwaitHealthy(patience());
         if (!closed.isEmpty()) {
             return OperationResult.unfinished(
                     run.node().label() + " has joined, but is not healthy: " + Gate.summary(closed) + GOES_ON, closed);
@@ -389,7 +389,7 @@ final class MemberReplacement {
 
     /** If the data differs, no member can be restarted until a person has seen it. */
     private OperationResult compareData() throws Unfinished, InterruptedException {
-        run.goOn(Phase.COMPARE, "comparing its data with that of another member");
+        run.advance(Phase.COMPARE, "comparing its data with that of another member");
         Outcome outcome = compare();
         if (outcome instanceof Outcome.Equal equal) {
             return finish(
@@ -400,7 +400,7 @@ final class MemberReplacement {
         MemberStart member = MemberStart.of(run);
         if (outcome instanceof Outcome.Unknown unknown) {
             // It may have died while it read its whole file for the first time.
-            List<GateView> closed = member.awaitBack(patience());
+            List<GateView> closed = member.startAndAwaitHealthy(patience());
             if (!closed.isEmpty()) {
                 return OperationResult.unfinished(
                         run.node().label() + " is no longer healthy: " + Gate.summary(closed) + GOES_ON, closed);
@@ -413,12 +413,12 @@ final class MemberReplacement {
         String difference = ((Outcome.Different) outcome).words();
         awaitingAcknowledgement = true;
         while (!acknowledged) {
-            run.say(difference + "; find out why before you restart or remove any member: " + COMPARE_BY_HAND
+            run.reportProgress(difference + "; find out why before you restart or remove any member: " + COMPARE_BY_HAND
                     + "; until then the disruption record blocks all restarts; to keep all members as they are and"
                     + " allow restarts again: etcd-agentctl cancel "
                     + run.id());
-            member.keepStarted();
-            run.pause(SAY_AGAIN);
+            member.ensureRunning();
+            run.sleep(SAY_AGAIN);
         }
         return finish(
                 OperationState.FAILED,
@@ -436,12 +436,13 @@ final class MemberReplacement {
             long begun = deps.time().nanos();
             ClusterView cluster = situation().cluster();
             CompletableFuture<Outcome> compared = new CompletableFuture<>();
-            run.call("compare", () -> compared.complete(DataComparison.of(member, cluster, deps.connections())));
+            run.callWithHeartbeat(
+                    "compare", () -> compared.complete(DataComparison.of(member, cluster, deps.connections())));
             Outcome outcome = compared.join();
             if (!(outcome instanceof Outcome.Unknown unknown) || deadline.isExpired()) {
                 return outcome;
             }
-            run.say("trying again: " + unknown.why());
+            run.reportProgress("trying again: " + unknown.why());
             Deadline next = deps.time().after(Duration.ofNanos(deps.time().nanos() - begun));
             do {
                 pause();
@@ -480,7 +481,7 @@ final class MemberReplacement {
                 step.take();
                 return;
             } catch (EtcdException e) {
-                run.say("trying again: " + e.getMessage());
+                run.reportProgress("trying again: " + e.getMessage());
                 if (deadline.isExpired()) {
                     throw new Unfinished("timed out after "
                             + deps.verifyTimeout().toSeconds() + " s of waiting until " + what + ": " + e.getMessage());
@@ -513,8 +514,8 @@ final class MemberReplacement {
 
     /** Waits before the next look, and keeps the rescue timer from starting etcd meanwhile. */
     private void pause() throws InterruptedException {
-        run.timerRenewal().renew();
-        run.pause(LOOK_AGAIN);
+        run.timerRenewal().renewIfDue();
+        run.sleep(LOOK_AGAIN);
     }
 
     /**

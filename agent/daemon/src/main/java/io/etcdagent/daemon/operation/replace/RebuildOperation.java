@@ -14,13 +14,13 @@ import io.etcdagent.daemon.gates.RebuildGates;
 import io.etcdagent.daemon.gates.RebuildGates.DataSource;
 import io.etcdagent.daemon.gates.RebuildGates.WalState;
 import io.etcdagent.daemon.operation.GateCheck;
-import io.etcdagent.daemon.operation.JournalException;
 import io.etcdagent.daemon.operation.MemberStart;
 import io.etcdagent.daemon.operation.Operation;
 import io.etcdagent.daemon.operation.OperationAbortedException;
 import io.etcdagent.daemon.operation.OperationEvents;
 import io.etcdagent.daemon.operation.OperationResult;
 import io.etcdagent.daemon.operation.OperationRun;
+import io.etcdagent.daemon.operation.OperationStoreException;
 import io.etcdagent.daemon.operation.SafeStop;
 import io.etcdagent.daemon.operation.replace.RebuildCheck.BeforeStop;
 import io.etcdagent.daemon.operation.replace.RebuildCheck.Evidence;
@@ -104,12 +104,12 @@ final class RebuildOperation extends Operation {
 
     @Override
     protected OperationResult run() throws InterruptedException {
-        boolean resumed = run.entry().replacesMember();
+        boolean resumed = run.checkpoint().isCommittedReplacement();
         try {
             if (!resumed) {
                 prepare();
             }
-            if (!run.entry().startBegan() && !restored.hasRenamed(suffix())) {
+            if (!run.checkpoint().hasReachedStart() && !restored.hasRenamed(suffix())) {
                 checkBeforeRename();
             }
             return makeCluster();
@@ -121,7 +121,7 @@ final class RebuildOperation extends Operation {
                 run.timerRenewal().disarm();
             }
             return result;
-        } catch (UnitException | IOException | JournalException e) {
+        } catch (UnitException | IOException | OperationStoreException e) {
             return unfinished(e.getMessage());
         }
     }
@@ -134,10 +134,10 @@ final class RebuildOperation extends Operation {
     // ---- before anything is changed ----
 
     private void prepare() throws OperationAbortedException, InterruptedException {
-        run.begin(Phase.CHECK, "checking the gates");
+        run.enterPhase(Phase.CHECK, "checking the gates");
         checkBackup();
         Evidence evidence = requireOpenGates(parameters, Optional.empty());
-        evidence.situation().peers().forEach(peer -> run.say(peer.describe()));
+        evidence.situation().peers().forEach(peer -> run.reportProgress(peer.describe()));
         long revision = 0;
         if (backup.isPresent()) {
             // A backup that cannot be restored must not cost a stop. Restoring can take long, so the quorum may be
@@ -149,7 +149,7 @@ final class RebuildOperation extends Operation {
         try {
             List<String> oldFiles = restored.fingerprint();
             if (backup.isEmpty()) {
-                run.call("check", () -> damage = restored.damage(backup));
+                run.callWithHeartbeat("check", () -> damage = restored.damage(backup));
                 // Only now is the backend final.
                 evidence = requireOpenGates(parameters, Optional.of(evidence.beforeStop()));
                 revision = restore(evidence);
@@ -164,18 +164,18 @@ final class RebuildOperation extends Operation {
         } catch (IOException e) {
             throw OperationAbortedException.failed(RestoredData.describe(e) + "; " + run.nothingDone());
         }
-        run.begin(Phase.MOVE_ASIDE, "checking the gates again, then putting the new data in place");
+        run.enterPhase(Phase.MOVE_ASIDE, "checking the gates again, then putting the new data in place");
     }
 
     private void checkBackup() throws InterruptedException {
         // The gate data-source reports a backup that cannot be opened.
         if (backup.isPresent() && restored.source(backup).isReadable()) {
-            run.call("check", () -> damage = restored.damage(backup));
+            run.callWithHeartbeat("check", () -> damage = restored.damage(backup));
         }
     }
 
     private void stopEtcd() throws OperationAbortedException {
-        run.begin(Phase.STOP, "stopping etcd, which first writes all that it has to its database");
+        run.enterPhase(Phase.STOP, "stopping etcd, which first writes all that it has to its database");
         if (!run.wasKeptDown()) {
             // Restoring can take an hour. If this agent dies meanwhile, etcd is started with its old data.
             run.timerRenewal().arm();
@@ -190,12 +190,12 @@ final class RebuildOperation extends Operation {
     /** Stages the new data, and returns its revision. */
     private long restore(Evidence evidence) throws OperationAbortedException, InterruptedException {
         DataSource source = evidence.situation().source();
-        run.say("restoring " + source.description() + "; " + describeLoss(evidence));
+        run.reportProgress("restoring " + source.description() + "; " + describeLoss(evidence));
         long bump =
                 RestoredData.targetRevision(evidence.maxRevision(), deps.time().now()) - source.revision();
         AtomicLong revision = new AtomicLong();
         try {
-            run.call("restore", () -> revision.set(restored.make(backup, run.id(), bump)));
+            run.callWithHeartbeat("restore", () -> revision.set(restored.make(backup, run.id(), bump)));
         } catch (IOException e) {
             throw OperationAbortedException.failed(e.getMessage() + "; " + run.nothingDone());
         }
@@ -242,7 +242,7 @@ final class RebuildOperation extends Operation {
     private Evidence collectEvidence(Parameters requested, Optional<BeforeStop> beforeStop)
             throws InterruptedException {
         CompletableFuture<Evidence> evidence = new CompletableFuture<>();
-        run.call("check", () -> evidence.complete(check.collect(requested, beforeStop, damage)));
+        run.callWithHeartbeat("check", () -> evidence.complete(check.collect(requested, beforeStop, damage)));
         return evidence.join();
     }
 
@@ -256,8 +256,9 @@ final class RebuildOperation extends Operation {
     // ---- past the point of no return ----
 
     /** Every step can be repeated, because the agent may have been restarted after any of them. */
-    private OperationResult makeCluster() throws UnitException, IOException, JournalException, InterruptedException {
-        if (!run.entry().startBegan()) {
+    private OperationResult makeCluster()
+            throws UnitException, IOException, OperationStoreException, InterruptedException {
+        if (!run.checkpoint().hasReachedStart()) {
             // For a moment there is no data, and an etcd that started then would begin a new WAL. A boot may have
             // started it already.
             deps.unit().rescueTimer().disarm();
@@ -265,15 +266,15 @@ final class RebuildOperation extends Operation {
             restored.putInPlace(suffix());
             // Armed before the journal is written, which may take long or fail on a bad disk.
             run.timerRenewal().arm();
-            run.goOnOnceWritten(Phase.START, "starting etcd as the only member of a new cluster");
+            run.advanceDurably(Phase.START, "starting etcd as the only member of a new cluster");
         }
         deps.starter().startOrFail();
         // Only after the start: an agent that cannot start etcd must let the timer elapse.
-        run.timerRenewal().begin();
+        run.timerRenewal().ensureStarted();
         Deadline deadline = deps.time().after(deps.verifyTimeout());
         joinNewCluster(deadline);
-        run.goOn(Phase.VERIFY, "waiting for the start gates");
-        List<GateView> closed = MemberStart.of(run).awaitBack(deadline);
+        run.advance(Phase.VERIFY, "waiting for the start gates");
+        List<GateView> closed = MemberStart.of(run).startAndAwaitHealthy(deadline);
         if (!closed.isEmpty()) {
             return OperationResult.unfinished(
                     run.node().label() + " is a cluster of its own, but not healthy yet: " + Gate.summary(closed)
@@ -356,7 +357,7 @@ final class RebuildOperation extends Operation {
                     throw new IOException("etcd does not serve: " + e.getMessage(), e);
                 }
             }
-            run.pause(LOOK_AGAIN);
+            run.sleep(LOOK_AGAIN);
         }
     }
 
@@ -390,27 +391,27 @@ final class RebuildOperation extends Operation {
 
     private OperationResult plan() throws InterruptedException {
         OperationEvents events = run.events();
-        events.enter(Phase.CHECK, "checking the gates for a dry run");
+        events.enterPhase(Phase.CHECK, "checking the gates for a dry run");
         checkBackup();
         Evidence evidence = collectEvidence(parameters, Optional.empty());
-        evidence.situation().peers().forEach(peer -> events.say(peer.describe()));
+        evidence.situation().peers().forEach(peer -> events.reportProgress(peer.describe()));
         List<GateView> gates = gates(evidence);
         if (Gate.failed(gates).isEmpty()) {
-            events.enter(
+            events.enterPhase(
                     Phase.STOP,
                     "would stop etcd and restore "
                             + evidence.situation().source().description() + "; " + describeLoss(evidence));
             try {
-                events.say(
+                events.reportProgress(
                         restored.canBumpRevision()
                                 ? "would bump the revision and mark it compacted, so that watching clients resynchronize"
                                 : RESTART_CLIENTS);
             } catch (IOException e) {
                 return OperationResult.of(OperationState.FAILED, "dry run: " + e.getMessage(), gates);
             }
-            events.enter(Phase.MOVE_ASIDE, "would put that in place; any old data is kept");
-            events.enter(Phase.START, "would start etcd as the only member of a new cluster");
+            events.enterPhase(Phase.MOVE_ASIDE, "would put that in place; any old data is kept");
+            events.enterPhase(Phase.START, "would start etcd as the only member of a new cluster");
         }
-        return endOfDryRun(gates);
+        return dryRunResult(gates);
     }
 }

@@ -11,9 +11,9 @@ import io.etcdagent.daemon.gates.Gate;
 import io.etcdagent.daemon.gates.RebuildGates;
 import io.etcdagent.daemon.operation.Dependencies;
 import io.etcdagent.daemon.operation.GateCheck;
-import io.etcdagent.daemon.operation.JournalEntry;
 import io.etcdagent.daemon.operation.LocalNode;
 import io.etcdagent.daemon.operation.Operation;
+import io.etcdagent.daemon.operation.OperationCheckpoint;
 import io.etcdagent.daemon.operation.OperationGates;
 import io.etcdagent.daemon.operation.OperationRun;
 import io.etcdagent.daemon.operation.PendingWork;
@@ -93,8 +93,8 @@ public final class RebuildProcedure extends ReplacementProcedure {
     }
 
     @Override
-    public Optional<PendingWork> resumeBlocker(JournalEntry checkpoint) {
-        if (!checkpoint.startBegan()) {
+    public Optional<PendingWork> resumeBlocker(OperationCheckpoint checkpoint) {
+        if (!checkpoint.hasReachedStart()) {
             return Optional.empty();
         }
         try {
@@ -102,7 +102,7 @@ public final class RebuildProcedure extends ReplacementProcedure {
             return Optional.empty();
         } catch (EtcdException e) {
             // If the restored data is corrupt, etcd never serves it, so another rebuild must still be accepted.
-            return Optional.of(new PendingWork.NotBack("rebuild " + checkpoint.operation()
+            return Optional.of(new PendingWork.MemberUnhealthy("rebuild " + checkpoint.operationId()
                     + " waits until etcd serves the new data: " + e.getMessage()
                     + "; see why it does not: etcd-agentctl diagnose; to use other data: etcd-agentctl rebuild"
                     + " --backup FILE"));

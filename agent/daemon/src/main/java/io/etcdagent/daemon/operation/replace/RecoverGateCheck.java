@@ -45,7 +45,7 @@ final class RecoverGateCheck implements OperationGates {
         this.rebuiltCluster = rebuiltCluster;
     }
 
-    /** Sets the cause that {@link #underLock} uses instead of a diagnosis. */
+    /** Sets the cause that {@link #evaluateUnderLock} uses instead of a diagnosis. */
     void setFailureCause(FailureCause failureCause) {
         this.failureCause = failureCause;
     }
@@ -63,7 +63,7 @@ final class RecoverGateCheck implements OperationGates {
     }
 
     @Override
-    public List<GateView> underLock(OperationRun run, RestartLock.Claim claim, boolean recordWritten) {
+    public List<GateView> evaluateUnderLock(OperationRun run, RestartLock.Claim claim, boolean recordWritten) {
         HealthObservation observation = deps.freshLook().get();
         LockState lockState = coordination.heldLockState(claim);
         RecordState recordState = coordination.recordStateUnderLock(run, recordWritten, run.node()::owns);

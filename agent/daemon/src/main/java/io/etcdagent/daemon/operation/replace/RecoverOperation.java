@@ -12,12 +12,12 @@ import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.gates.ConfiguredMember;
 import io.etcdagent.daemon.gates.Gate;
 import io.etcdagent.daemon.gates.RecoverGates.FailureCause;
-import io.etcdagent.daemon.operation.JournalException;
 import io.etcdagent.daemon.operation.Operation;
 import io.etcdagent.daemon.operation.OperationAbortedException;
 import io.etcdagent.daemon.operation.OperationEvents;
 import io.etcdagent.daemon.operation.OperationResult;
 import io.etcdagent.daemon.operation.OperationRun;
+import io.etcdagent.daemon.operation.OperationStoreException;
 import io.etcdagent.daemon.operation.ReplacementPlan;
 import io.etcdagent.daemon.operation.SafeStop;
 import io.etcdagent.daemon.unit.UnitException;
@@ -85,27 +85,27 @@ final class RecoverOperation extends Operation {
 
     @Override
     protected OperationResult run() throws InterruptedException {
-        if (run.entry().replacesMember()) {
+        if (run.checkpoint().isCommittedReplacement()) {
             return resume();
         }
         Optional<MemberList> previousCluster = Optional.empty();
         try {
             previousCluster = followRebuiltCluster();
-            stop.joinQueue();
+            stop.acquireLock();
             stop.awaitGates();
             ClusterView cluster = deps.cluster();
             Optional<String> warning = previousCluster.isPresent() || rebuiltCluster.excludesLocalNode(cluster)
                     ? rebuiltCluster.newerDataWarning(cluster)
                     : Optional.empty();
-            warning.ifPresent(run::say);
+            warning.ifPresent(run::reportProgress);
             takeSnapshot();
             writeOrReuseRecord();
             if (!run.wasKeptDown()) {
                 // Not armed if somebody stopped etcd on purpose, because the timer would start it if this agent died.
                 stop.armRescueTimer(REPLACE_WITHIN);
             }
-            run.rememberInvocation();
-            run.begin(Phase.STOP, "making sure that the dead etcd stays down");
+            run.recordInvocationId();
+            run.enterPhase(Phase.STOP, "making sure that the dead etcd stays down");
             stop.recheck();
             keepEtcdDown();
             ReplacementPlan plan = plan();
@@ -115,14 +115,14 @@ final class RecoverOperation extends Operation {
             return warning.map(result::withDetail).orElse(result);
         } catch (OperationAbortedException e) {
             OperationResult result = procedure.undo(run, e);
-            stop.leaveQueue();
+            stop.releaseLock();
             if (!result.unfinished()) {
                 // Otherwise crash recovery still has to remove the record from the rebuilt cluster.
                 previousCluster.ifPresent(clusters::moveTo);
             }
             return result;
         } finally {
-            stop.leaveQueue();
+            stop.releaseLock();
         }
     }
 
@@ -147,7 +147,7 @@ final class RecoverOperation extends Operation {
         }
         Optional<MemberList> previous = deps.cluster().members();
         gateCheck.setFailureCause(cause);
-        run.say("joining cluster " + rebuilt.get().clusterId().hex());
+        run.reportProgress("joining cluster " + rebuilt.get().clusterId().hex());
         clusters.moveTo(rebuilt.get());
         procedure.localNode().ifPresent(node -> run.setMember(node.cluster(), node.member()));
         return previous;
@@ -155,7 +155,7 @@ final class RecoverOperation extends Operation {
 
     /** Takes a snapshot of a healthy follower if there is one, because the leader has enough to do. */
     private void takeSnapshot() throws OperationAbortedException {
-        run.begin(Phase.SNAPSHOT, "taking a snapshot of a healthy member");
+        run.enterPhase(Phase.SNAPSHOT, "taking a snapshot of a healthy member");
         ClusterView cluster = deps.cluster();
         MemberObservation source = cluster.observations().stream()
                 .filter(seen -> !seen.member().learner() && cluster.isHealthy(seen.member()))
@@ -165,9 +165,9 @@ final class RecoverOperation extends Operation {
         String label = source.member().label();
         try {
             VerifiedSnapshot taken = memberData.takeSnapshot(
-                    deps.connections().to(source.endpoint().orElseThrow()), run.id(), run.events()::stillRunning);
-            run.say("the snapshot of " + label + ", " + FileSize.format(taken.bytes()) + ", SHA-256 " + taken.sha256()
-                    + ", is verified and saved: " + taken.path());
+                    deps.connections().to(source.endpoint().orElseThrow()), run.id(), run.events()::recordHeartbeat);
+            run.reportProgress("the snapshot of " + label + ", " + FileSize.format(taken.bytes()) + ", SHA-256 "
+                    + taken.sha256() + ", is verified and saved: " + taken.path());
         } catch (SnapshotException e) {
             throw OperationAbortedException.failed(
                     "no snapshot of " + label + " could be taken, so nothing was changed: " + e.getMessage());
@@ -183,7 +183,7 @@ final class RecoverOperation extends Operation {
             throw OperationAbortedException.failed(e.getMessage() + "; nothing was changed");
         }
         if (earlier.isPresent()) {
-            run.begin(
+            run.enterPhase(
                     Phase.RECORD,
                     "reusing the disruption record of this member: "
                             + earlier.get().describe());
@@ -215,16 +215,16 @@ final class RecoverOperation extends Operation {
 
     /** Continues past the point of no return, where an earlier process of this agent, or an earlier attempt, ended. */
     private OperationResult resume() throws InterruptedException {
-        Phase phase = run.entry().phase();
-        run.events().enter(phase, "resuming the replacement in phase " + phase.wireName());
-        Optional.ofNullable(run.entry().replacement())
+        Phase phase = run.checkpoint().phase();
+        run.events().enterPhase(phase, "resuming the replacement in phase " + phase.wireName());
+        Optional.ofNullable(run.checkpoint().replacement())
                 .flatMap(ReplacementPlan::added)
                 .ifPresent(run::setMember);
         try {
             if (run.findRecord().isPresent()) {
                 run.takeOverRecord();
             } else {
-                stop.writeRecordAnew();
+                stop.restoreRecord();
             }
         } catch (CoordinationException | OperationAbortedException e) {
             return OperationResult.unfinished(
@@ -258,9 +258,9 @@ final class RecoverOperation extends Operation {
         if (cluster.isServing(dead.get())) {
             String words = label + " is healthy again, because somebody started it; it is not replaced";
             try {
-                procedure.cleanUp(run.entry());
+                procedure.cleanUp(run.checkpoint());
                 return Optional.of(OperationResult.of(OperationState.FAILED, words));
-            } catch (CoordinationException | JournalException e) {
+            } catch (CoordinationException | OperationStoreException e) {
                 return Optional.of(
                         OperationResult.unfinished(words + "; cleanup failed: " + e.getMessage(), List.of()));
             }
@@ -281,13 +281,13 @@ final class RecoverOperation extends Operation {
     /** Checks the gates, and reports what a recovery would do to this cluster. */
     @Override
     protected OperationResult dryRun() {
-        run.events().enter(Phase.CHECK, "checking the gates for a dry run");
+        run.events().enterPhase(Phase.CHECK, "checking the gates for a dry run");
         Optional<MemberList> rebuilt = clusters.findRebuiltCluster();
         List<GateView> gates;
         ClusterView cluster;
         if (rebuilt.isPresent()) {
             cluster = clusters.preview(rebuilt.get());
-            run.say("would join the rebuilt cluster "
+            run.reportProgress("would join the rebuilt cluster "
                     + rebuilt.get().clusterId().hex());
             gates = gateCheck.beforeJoining(run.request(), cluster, rebuiltCluster.cause(cluster));
         } else {
@@ -298,18 +298,18 @@ final class RecoverOperation extends Operation {
                 .get()
                 .filter(configured -> cluster.members().isPresent())
                 .ifPresent(configured -> tellPlan(new ReplacementContext(configured, cluster)));
-        return endOfDryRun(gates);
+        return dryRunResult(gates);
     }
 
     private void tellPlan(ReplacementContext situation) {
         OperationEvents events = run.events();
         ReplacementPlan plan = situation.plan();
         plan.removed()
-                .ifPresent(dead -> events.enter(
+                .ifPresent(dead -> events.enterPhase(
                         Phase.REMOVE,
                         "would remove member " + dead.hex() + " from the cluster; from here on there is no way back"));
-        events.enter(Phase.MOVE_ASIDE, "would move its data aside; nothing is deleted");
-        events.enter(
+        events.enterPhase(Phase.MOVE_ASIDE, "would move its data aside; nothing is deleted");
+        events.enterPhase(
                 Phase.ADD,
                 plan.added()
                         .map(left -> "would join as member " + left.hex() + ", which was added but never joined")
@@ -319,13 +319,13 @@ final class RecoverOperation extends Operation {
                                         : "voter, because this version of etcd has no learners")));
         List<Member> down = situation.votersBlockingAdd(plan);
         if (!down.isEmpty()) {
-            events.say(
+            events.reportProgress(
                     "etcd before 3.5.30 and 3.6.11 adds no member while a voter is down; the recovery would then wait for "
                             + down.stream().map(Member::label).collect(Collectors.joining(", ")));
         }
-        events.enter(Phase.START, "would start etcd without data, to join: " + situation.initialCluster());
+        events.enterPhase(Phase.START, "would start etcd without data, to join: " + situation.initialCluster());
         if (situation.learners()) {
-            events.enter(
+            events.enterPhase(
                     Phase.PROMOTE,
                     plan.staysLearner()
                             ? "would leave it a learner, as the dead member was"

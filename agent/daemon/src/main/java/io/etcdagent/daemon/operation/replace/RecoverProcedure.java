@@ -11,9 +11,9 @@ import io.etcdagent.daemon.gates.Gate;
 import io.etcdagent.daemon.gates.RecoverGates;
 import io.etcdagent.daemon.operation.Dependencies;
 import io.etcdagent.daemon.operation.GateCheck;
-import io.etcdagent.daemon.operation.JournalEntry;
 import io.etcdagent.daemon.operation.LocalNode;
 import io.etcdagent.daemon.operation.Operation;
+import io.etcdagent.daemon.operation.OperationCheckpoint;
 import io.etcdagent.daemon.operation.OperationGates;
 import io.etcdagent.daemon.operation.OperationRun;
 import io.etcdagent.daemon.operation.PendingWork;
@@ -93,15 +93,15 @@ public final class RecoverProcedure extends ReplacementProcedure {
     }
 
     @Override
-    public Optional<PendingWork> resumeBlocker(JournalEntry checkpoint) {
+    public Optional<PendingWork> resumeBlocker(OperationCheckpoint checkpoint) {
         otherClusters.followRebuiltCluster();
         ClusterView cluster = deps.cluster();
         if (cluster.isListStale()) {
             // The quorum may be permanently lost, so a rebuild must still be accepted.
-            return Optional.of(new PendingWork.NotBack("recovery " + checkpoint.operation()
+            return Optional.of(new PendingWork.MemberUnhealthy("recovery " + checkpoint.operationId()
                     + " waits for a quorum; if that is lost for good, see: etcd-agentctl rebuild --dry-run; for its"
                     + " --backup there is a snapshot from before the recovery: "
-                    + memberData.snapshot(checkpoint.operation())));
+                    + memberData.snapshot(checkpoint.operationId())));
         }
         return suspension(checkpoint, cluster);
     }
@@ -110,7 +110,7 @@ public final class RecoverProcedure extends ReplacementProcedure {
      * Returns what a suspended recovery is waiting for, or empty if it can continue. While suspended it must not take
      * the disruption record again, because the recovery of the other member needs the record.
      */
-    private Optional<PendingWork> suspension(JournalEntry checkpoint, ClusterView cluster) {
+    private Optional<PendingWork> suspension(OperationCheckpoint checkpoint, ClusterView cluster) {
         ReplacementPlan plan = checkpoint.replacement();
         if (checkpoint.phase() != Phase.ADD || plan == null) {
             return Optional.empty();
@@ -123,16 +123,16 @@ public final class RecoverProcedure extends ReplacementProcedure {
             if (downVoters.isEmpty() || ownsDisruption(checkpoint)) {
                 return Optional.empty();
             }
-            return Optional.of(new PendingWork.NotBack(
-                    "recovery " + checkpoint.operation() + ": " + MemberReplacement.describeSuspension(downVoters)));
+            return Optional.of(new PendingWork.MemberUnhealthy(
+                    "recovery " + checkpoint.operationId() + ": " + MemberReplacement.describeSuspension(downVoters)));
         } catch (CoordinationException e) {
-            return Optional.of(
-                    new PendingWork.NotBack("recovery " + checkpoint.operation() + " waits: " + e.getMessage()));
+            return Optional.of(new PendingWork.MemberUnhealthy(
+                    "recovery " + checkpoint.operationId() + " waits: " + e.getMessage()));
         }
     }
 
-    private boolean ownsDisruption(JournalEntry checkpoint) throws CoordinationException {
+    private boolean ownsDisruption(OperationCheckpoint checkpoint) throws CoordinationException {
         Optional<DisruptionRecord.StoredDisruption> stored = readDisruption();
-        return stored.isPresent() && stored.get().disruption().operation().equals(checkpoint.operation());
+        return stored.isPresent() && stored.get().disruption().operation().equals(checkpoint.operationId());
     }
 }

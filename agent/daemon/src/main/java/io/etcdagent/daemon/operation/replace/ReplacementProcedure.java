@@ -7,12 +7,12 @@ import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.gates.ConfiguredMember;
 import io.etcdagent.daemon.operation.Dependencies;
 import io.etcdagent.daemon.operation.HarmfulStartException;
-import io.etcdagent.daemon.operation.JournalEntry;
-import io.etcdagent.daemon.operation.JournalException;
 import io.etcdagent.daemon.operation.LocalNode;
 import io.etcdagent.daemon.operation.OperationAbortedException;
+import io.etcdagent.daemon.operation.OperationCheckpoint;
 import io.etcdagent.daemon.operation.OperationResult;
 import io.etcdagent.daemon.operation.OperationRun;
+import io.etcdagent.daemon.operation.OperationStoreException;
 import io.etcdagent.daemon.operation.ResumableProcedure;
 import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.protocol.OperationState;
@@ -44,7 +44,7 @@ abstract class ReplacementProcedure implements ResumableProcedure {
     }
 
     @Override
-    public LocalNode resumedNode(JournalEntry checkpoint) {
+    public LocalNode resumedNode(OperationCheckpoint checkpoint) {
         Optional<LocalNode> node = configuredNode.get();
         return new LocalNode(
                 node.map(LocalNode::cluster).orElseGet(() -> ClusterId.parse(checkpoint.clusterId())),
@@ -57,13 +57,13 @@ abstract class ReplacementProcedure implements ResumableProcedure {
     abstract Optional<DisruptionRecord.StoredDisruption> readDisruption() throws CoordinationException;
 
     @Override
-    public void cleanUp(JournalEntry checkpoint) throws CoordinationException, JournalException {
+    public void cleanUp(OperationCheckpoint checkpoint) throws CoordinationException, OperationStoreException {
         Optional<DisruptionRecord.StoredDisruption> stored = readDisruption();
         restoredData.drop();
         if (checkpoint.phase().compareTo(Phase.ARM_TIMER) >= 0) {
             try {
                 deps.unit().rescueTimer().disarm();
-                if (checkpoint.replacesMember()) {
+                if (checkpoint.isCommittedReplacement()) {
                     // Otherwise the join settings belong to a previous recovery, which still needs them.
                     deps.unit().joinSettings().clear();
                 }
@@ -71,24 +71,24 @@ abstract class ReplacementProcedure implements ResumableProcedure {
                 log.warn("{}", e.getMessage());
             }
         }
-        if (stored.isPresent() && stored.get().disruption().operation().equals(checkpoint.operation())) {
+        if (stored.isPresent() && stored.get().disruption().operation().equals(checkpoint.operationId())) {
             deps.record().clear(stored.get().token());
         }
-        deps.journal().write(checkpoint.undone(OperationState.FAILED));
+        deps.journal().write(checkpoint.afterUndo(OperationState.FAILED));
         log.warn(
                 "Operation {} on member {} ended without changing anything. To retry, run: etcd-agentctl {}",
-                checkpoint.operation(),
+                checkpoint.operationId(),
                 checkpoint.memberId(),
                 checkpoint.kind().wireName());
     }
 
     /** Undoes an operation before its point of no return, and starts etcd again if it was running before. */
     OperationResult undo(OperationRun run, OperationAbortedException reason) {
-        if (run.entry().mayHaveStopped() && !run.wasKeptDown()) {
+        if (run.checkpoint().mayHaveStoppedEtcd() && !run.wasKeptDown()) {
             try {
                 deps.starter().start();
             } catch (HarmfulStartException e) {
-                run.say("etcd was not started again. " + e.getMessage());
+                run.reportProgress("etcd was not started again. " + e.getMessage());
             } catch (UnitException e) {
                 // systemd may still stop the unit. Crash recovery undoes the rest once a start is accepted.
                 return reason.toResult(kind())

@@ -16,7 +16,7 @@ import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.etcd.MemberStatus;
 import io.etcdagent.daemon.etcd.Transaction;
 import io.etcdagent.daemon.operation.Dependencies;
-import io.etcdagent.daemon.operation.RequestRefused;
+import io.etcdagent.daemon.operation.RequestRefusedException;
 import io.etcdagent.protocol.AcceptedRollback;
 import java.net.URI;
 import java.time.Duration;
@@ -45,11 +45,11 @@ public record RollbackAcceptance(
     public interface RolloutAborter {
 
         /** Returns the ID of the rollout that was active; empty if none was. */
-        Optional<String> abortActive(String requestedBy, String reason) throws RequestRefused;
+        Optional<String> abortActive(String requestedBy, String reason) throws RequestRefusedException;
     }
 
     /** Checks, records and applies the decision. A repeated request does no harm. */
-    public AcceptedRollback accept(String requestedBy, String reason, boolean force) throws RequestRefused {
+    public AcceptedRollback accept(String requestedBy, String reason, boolean force) throws RequestRefusedException {
         otherClusters.scan();
         // The first check after a restart of etcd only learns which cluster answers at each address.
         deps.cluster();
@@ -95,7 +95,7 @@ public record RollbackAcceptance(
     }
 
     /** The cluster to accept: the only live one, and one that this node's etcd does not contradict. */
-    static MemberList restoredCluster(ClusterView cluster, boolean force, String unit) throws RequestRefused {
+    static MemberList restoredCluster(ClusterView cluster, boolean force, String unit) throws RequestRefusedException {
         Optional<OtherCluster> replacement = cluster.replacement();
         Optional<OtherClusters.Conflict> conflict = OtherClusters.conflict(cluster, unit);
         if (replacement.isEmpty() && conflict.isPresent()) {
@@ -164,7 +164,8 @@ public record RollbackAcceptance(
     }
 
     /** In one history, linearizable reads return growing revisions, whichever member serves them. */
-    private static void requireSameRevision(Map<Member, EtcdConnection> serving) throws EtcdException, RequestRefused {
+    private static void requireSameRevision(Map<Member, EtcdConnection> serving)
+            throws EtcdException, RequestRefusedException {
         long highest = 0;
         for (int round = 0; round < 2; round++) {
             for (Map.Entry<Member, EtcdConnection> entry : serving.entrySet()) {
@@ -181,7 +182,7 @@ public record RollbackAcceptance(
 
     /** Members that were restored from different snapshots form a cluster, and raft never notices. */
     private static void requireSameData(Map<Member, EtcdConnection> serving, long revision, boolean force)
-            throws EtcdException, RequestRefused {
+            throws EtcdException, RequestRefusedException {
         Map<KvHash, List<Member>> byHash = new LinkedHashMap<>();
         for (Map.Entry<Member, EtcdConnection> entry : serving.entrySet()) {
             EtcdConnection member = entry.getValue();
@@ -216,12 +217,13 @@ public record RollbackAcceptance(
         return members.stream().map(Member::name).collect(Collectors.joining(", "));
     }
 
-    private static RequestRefused refused(String reason) {
-        return new RequestRefused(RequestRefused.Why.CONFLICT, reason);
+    private static RequestRefusedException refused(String reason) {
+        return new RequestRefusedException(RequestRefusedException.Reason.CONFLICT, reason);
     }
 
-    private static RequestRefused notReady(String reason) {
-        return new RequestRefused(
-                RequestRefused.Why.NOT_READY, "cannot accept the rollback: " + reason + "; see: etcd-agentctl health");
+    private static RequestRefusedException notReady(String reason) {
+        return new RequestRefusedException(
+                RequestRefusedException.Reason.NOT_READY,
+                "cannot accept the rollback: " + reason + "; see: etcd-agentctl health");
     }
 }

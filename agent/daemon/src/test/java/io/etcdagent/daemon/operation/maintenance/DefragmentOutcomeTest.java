@@ -1,6 +1,6 @@
 package io.etcdagent.daemon.operation.maintenance;
 
-import static io.etcdagent.daemon.operation.DependenciesBesideOneMember.NODE;
+import static io.etcdagent.daemon.operation.EngineFixture.NODE;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 

@@ -1,6 +1,6 @@
 package io.etcdagent.daemon.operation.replace;
 
-import static io.etcdagent.daemon.operation.DependenciesBesideOneMember.NODE;
+import static io.etcdagent.daemon.operation.EngineFixture.NODE;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
@@ -13,12 +13,12 @@ import io.etcdagent.daemon.etcd.EtcdFailover;
 import io.etcdagent.daemon.etcd.KvHash;
 import io.etcdagent.daemon.gates.ConfiguredMember;
 import io.etcdagent.daemon.operation.Dependencies;
-import io.etcdagent.daemon.operation.DependenciesBesideOneMember;
-import io.etcdagent.daemon.operation.DependenciesBesideOneMember.MemoryJournal;
-import io.etcdagent.daemon.operation.JournalEntry;
+import io.etcdagent.daemon.operation.EngineFixture;
+import io.etcdagent.daemon.operation.EngineFixture.InMemoryOperationStore;
+import io.etcdagent.daemon.operation.OperationCheckpoint;
 import io.etcdagent.daemon.operation.OperationResult;
+import io.etcdagent.daemon.operation.RecordingUnit;
 import io.etcdagent.daemon.operation.ReplacementPlan;
-import io.etcdagent.daemon.operation.WatchedUnit;
 import io.etcdagent.daemon.testing.QuickTime;
 import io.etcdagent.daemon.testing.SampleCluster;
 import io.etcdagent.daemon.testing.Seen;
@@ -51,7 +51,7 @@ final class ComparedDataTest {
     /** The members that were asked for their hashes, in order. */
     private final List<URI> asked = new CopyOnWriteArrayList<>();
 
-    private final WatchedUnit unit = new WatchedUnit(time::nanos);
+    private final RecordingUnit unit = new RecordingUnit(time::nanos);
 
     /** Whether m1 dies while it hashes its keys, and cannot be started. */
     private boolean dies;
@@ -98,7 +98,7 @@ final class ComparedDataTest {
 
         assertTrue(result.unfinished(), result.message());
         assertTrue(result.message().contains("unit-active"), result.message());
-        assertTrue(unit.starts() > 0);
+        assertTrue(unit.startCount() > 0);
     }
 
     @Test
@@ -115,11 +115,11 @@ final class ComparedDataTest {
 
     /** The last phases of a recovery whose new member has joined. */
     private MemberReplacement replacement() {
-        JournalEntry checkpoint = DependenciesBesideOneMember.left(OperationKind.RECOVER, Phase.COMPARE, null, null)
-                .replacing(new ReplacementPlan(null, NODE.member().hex(), false));
+        OperationCheckpoint checkpoint = EngineFixture.checkpoint(OperationKind.RECOVER, Phase.COMPARE, null, null)
+                .withReplacement(new ReplacementPlan(null, NODE.member().hex(), false));
         Dependencies dependencies = dependencies();
         MemberReplacement replacement = new MemberReplacement(
-                DependenciesBesideOneMember.resume(checkpoint, dependencies),
+                EngineFixture.resume(checkpoint, dependencies),
                 new EtcdFailover(() -> List.of(dependencies.localMember()), Duration.ofSeconds(1), System::nanoTime),
                 new MemberData(Optional.empty(), Path.of("/nowhere"), time));
         accept = replacement::acknowledge;
@@ -128,8 +128,8 @@ final class ComparedDataTest {
 
     private Dependencies dependencies() {
         ConfiguredMember m1 = SampleCluster.configured("m1", Optional.of(NODE.member()), SampleCluster.peerUrl(1));
-        Dependencies beside = new DependenciesBesideOneMember(new Members(), Seen.endpoint(2), Duration.ofSeconds(1))
-                .with(unit, this::look, new MemoryJournal(), time);
+        Dependencies beside = new EngineFixture(new Members(), Seen.endpoint(2), Duration.ofSeconds(1))
+                .with(unit, this::look, new InMemoryOperationStore(), time);
         return new Dependencies(
                 beside.unit(),
                 beside.preflight(),
@@ -162,7 +162,7 @@ final class ComparedDataTest {
     private KvHash hash(URI endpoint, long revision, Duration deadline) throws EtcdException {
         asked.add(endpoint);
         if (dies) {
-            unit.breakDown();
+            unit.stopAndRefuseStarts();
         }
         if (hashing.compareTo(deadline) > 0) {
             now.addAndGet(deadline.toNanos());

@@ -10,7 +10,7 @@ import io.etcdagent.daemon.cluster.ClusterView.OtherCluster;
 import io.etcdagent.daemon.cluster.Liveness;
 import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.etcd.MemberList;
-import io.etcdagent.daemon.operation.RequestRefused;
+import io.etcdagent.daemon.operation.RequestRefusedException;
 import io.etcdagent.daemon.testing.SampleCluster;
 import io.etcdagent.daemon.testing.Seen;
 import java.time.Duration;
@@ -40,7 +40,7 @@ class RollbackAcceptanceTest {
         "ALIVE, ALIVE, true, false"
     })
     void aNewClusterIsAcceptedOnlyIfThePreviousOneCannotHaveAQuorum(
-            Liveness second, Liveness third, boolean force, boolean accepted) throws RequestRefused {
+            Liveness second, Liveness third, boolean force, boolean accepted) throws RequestRefusedException {
         ClusterView view = restoredHere()
                 .silent(2, second)
                 .silent(3, third)
@@ -51,7 +51,7 @@ class RollbackAcceptanceTest {
         if (accepted) {
             assertEquals(RESTORED, RollbackAcceptance.restoredCluster(view, force, "etcd"));
         } else {
-            assertThrows(RequestRefused.class, () -> RollbackAcceptance.restoredCluster(view, force, "etcd"));
+            assertThrows(RequestRefusedException.class, () -> RollbackAcceptance.restoredCluster(view, force, "etcd"));
         }
     }
 
@@ -63,7 +63,7 @@ class RollbackAcceptanceTest {
                 restoredHere().cluster().withOtherClusters(List.of(HERE)),
                 SampleCluster.of(3).silent(2).cluster().withOtherClusters(List.of(elsewhere)),
                 restoredHere().silent(2).silent(3).cluster().withOtherClusters(List.of(HERE, elsewhere)))) {
-            assertThrows(RequestRefused.class, () -> RollbackAcceptance.restoredCluster(view, true, "etcd"));
+            assertThrows(RequestRefusedException.class, () -> RollbackAcceptance.restoredCluster(view, true, "etcd"));
         }
     }
 }

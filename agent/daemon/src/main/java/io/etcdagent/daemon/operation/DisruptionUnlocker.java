@@ -20,9 +20,9 @@ import org.slf4j.LoggerFactory;
  * agent can know, so only it unlocks without force, and only while no operation runs. Two agents never share a node
  * (see {@link io.etcdagent.daemon.storage.StateDirectory}).
  */
-public record Unlock(Dependencies deps, Operations operations) {
+public record DisruptionUnlocker(Dependencies deps, Operations operations) {
 
-    private static final Logger log = LoggerFactory.getLogger(Unlock.class);
+    private static final Logger log = LoggerFactory.getLogger(DisruptionUnlocker.class);
 
     /**
      * Removes the record.
@@ -33,7 +33,7 @@ public record Unlock(Dependencies deps, Operations operations) {
      * @throws CoordinationException when the record cannot be read or removed, or is of another version
      */
     public void unlock(String operation, String reason, String requestedBy, boolean force)
-            throws RequestRefused, CoordinationException {
+            throws RequestRefusedException, CoordinationException {
         DisruptionRecord.StoredDisruption standing = deps.record()
                 .read()
                 .orElseThrow(() -> refused("there is no disruption record, so there is nothing to unlock"));
@@ -68,12 +68,12 @@ public record Unlock(Dependencies deps, Operations operations) {
                 disruption.describe());
     }
 
-    private static RequestRefused refused(String words) {
-        return new RequestRefused(RequestRefused.Why.CONFLICT, words);
+    private static RequestRefusedException refused(String words) {
+        return new RequestRefusedException(RequestRefusedException.Reason.CONFLICT, words);
     }
 
-    private void refuseWhileBusy(String label) throws RequestRefused {
-        if (!operations.looked()) {
+    private void refuseWhileBusy(String label) throws RequestRefusedException {
+        if (!operations.hasCheckedPendingWork()) {
             throw refused("the agent of " + label
                     + " has just started and is checking for unfinished operations; try again in a moment");
         }
@@ -86,16 +86,16 @@ public record Unlock(Dependencies deps, Operations operations) {
         }
     }
 
-    private void refuseUnlessOver(Disruption disruption, String label) throws RequestRefused {
+    private void refuseUnlessOver(Disruption disruption, String label) throws RequestRefusedException {
         if (disruption.kind() == OperationKind.STOP) {
             throw refused(label + " was stopped for maintenance; start it again with: etcd-agentctl start");
         }
         if (disruption.kind() == OperationKind.REBOOT_LOCK
-                && operations.pendingWork() instanceof PendingWork.StoppedOnPurpose held) {
+                && operations.pendingWork() instanceof PendingWork.Maintenance held) {
             throw refused(held.words());
         }
         if (!disruption.leavesEtcdRunning()) {
-            if (operations.pendingWork() instanceof PendingWork.Unfinished unfinished) {
+            if (operations.pendingWork() instanceof PendingWork.Cleanup unfinished) {
                 // An operator's step may be working on etcd, and the start below would disturb it.
                 throw refused("the disruption record cannot be removed yet: " + unfinished.words());
             }

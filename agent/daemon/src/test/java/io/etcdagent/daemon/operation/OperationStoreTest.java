@@ -1,6 +1,6 @@
 package io.etcdagent.daemon.operation;
 
-import static io.etcdagent.daemon.operation.DependenciesBesideOneMember.left;
+import static io.etcdagent.daemon.operation.EngineFixture.checkpoint;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
@@ -19,19 +19,19 @@ import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-class JournalTest {
+class OperationStoreTest {
 
-    private static final JournalEntry STOP = left(OperationKind.STOP, Phase.HOOK, "run-1", null);
+    private static final OperationCheckpoint STOP = checkpoint(OperationKind.STOP, Phase.HOOK, "run-1", null);
 
     @TempDir
     Path directory;
 
     @Test
-    void whatWasWrittenIsReadAfterARestartOfTheAgent() throws JournalException {
+    void whatWasWrittenIsReadAfterARestartOfTheAgent() throws OperationStoreException {
         assertEquals(Optional.empty(), journal("journal").read());
-        JournalEntry recovery = left(OperationKind.RECOVER, Phase.MOVE_ASIDE, null, null)
-                .replacing(new ReplacementPlan("8000000000000001", null, false));
-        for (JournalEntry entry : List.of(STOP, recovery, recovery.after(Optional.of(STOP)))) {
+        OperationCheckpoint recovery = checkpoint(OperationKind.RECOVER, Phase.MOVE_ASIDE, null, null)
+                .withReplacement(new ReplacementPlan("8000000000000001", null, false));
+        for (OperationCheckpoint entry : List.of(STOP, recovery, recovery.withPrevious(Optional.of(STOP)))) {
             journal("journal").write(entry);
             assertEquals(Optional.of(entry), journal("journal").read());
         }
@@ -60,10 +60,10 @@ class JournalTest {
     }
 
     private static String message(Executable access) {
-        return assertThrows(JournalException.class, access).getMessage();
+        return assertThrows(OperationStoreException.class, access).getMessage();
     }
 
-    private Journal journal(String name) {
-        return Journal.in(new AtomicFile(directory.resolve(name)));
+    private OperationStore journal(String name) {
+        return OperationStore.of(new AtomicFile(directory.resolve(name)));
     }
 }

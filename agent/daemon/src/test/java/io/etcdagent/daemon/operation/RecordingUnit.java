@@ -13,74 +13,74 @@ import java.util.Optional;
 import java.util.function.LongSupplier;
 
 /** A unit that a test controls, and that records when its rescue timer was armed. */
-public final class WatchedUnit extends TestUnit {
+public final class RecordingUnit extends TestUnit {
 
     private final LongSupplier nanoClock;
-    private final List<Duration> armed = new ArrayList<>();
-    private int disarmed;
-    private int starts;
+    private final List<Duration> armTimes = new ArrayList<>();
+    private int disarmCount;
+    private int startCount;
     private boolean running = true;
     private UnitState.ActiveState downState = UnitState.ActiveState.INACTIVE;
-    private String run = "run-2";
-    private boolean refuseTimer;
+    private String invocationId = "run-2";
+    private boolean armFails;
     private Path joinFile = Path.of("/nowhere/etcd.env");
 
-    public WatchedUnit(LongSupplier nanoClock) {
+    public RecordingUnit(LongSupplier nanoClock) {
         this.nanoClock = nanoClock;
     }
 
     /** The times at which the timer was armed or an attempt was refused, by the test's clock. */
-    List<Duration> armed() {
-        return armed;
+    List<Duration> armTimes() {
+        return armTimes;
     }
 
-    int disarmed() {
-        return disarmed;
+    int disarmCount() {
+        return disarmCount;
     }
 
     /** How often etcd was told to start. */
-    public int starts() {
-        return starts;
+    public int startCount() {
+        return startCount;
     }
 
-    void refuseTimer(boolean refuse) {
-        refuseTimer = refuse;
+    void setArmFails(boolean refuse) {
+        armFails = refuse;
     }
 
     /** The existing file that tells etcd how to join. */
-    void joinFile(Path file) {
+    void setJoinFile(Path file) {
         joinFile = file;
     }
 
     /** Takes etcd down, and refuses every start. */
-    public void breakDown() {
+    public void stopAndRefuseStarts() {
         running = false;
     }
 
-    /** Like {@link #breakDown}, but the unit has failed. */
+    /** Like {@link #stopAndRefuseStarts}, but the unit has failed. */
     void crash() {
         running = false;
         downState = UnitState.ActiveState.FAILED;
     }
 
     /** Lets etcd run again. */
-    void mend() {
+    void resume() {
         running = true;
     }
 
     /** Simulates an etcd that exited by itself and was restarted by its supervisor. */
-    void runAnew() {
-        run = "run-3";
+    void autoRestart() {
+        invocationId = "run-3";
     }
 
     @Override
     public UnitState state() {
-        return state(running ? UnitState.ActiveState.ACTIVE : downState, run);
+        return state(running ? UnitState.ActiveState.ACTIVE : downState, invocationId);
     }
 
     @Override
     public void start() throws UnitException {
-        starts++;
+        startCount++;
         if (!running) {
             throw new UnitException("the start is refused");
         }
@@ -96,8 +96,8 @@ public final class WatchedUnit extends TestUnit {
         return new RescueTimer() {
             @Override
             public void arm() throws UnitException {
-                armed.add(Duration.ofNanos(nanoClock.getAsLong()));
-                if (refuseTimer) {
+                armTimes.add(Duration.ofNanos(nanoClock.getAsLong()));
+                if (armFails) {
                     throw new UnitException("the rescue timer cannot be armed");
                 }
             }
@@ -109,7 +109,7 @@ public final class WatchedUnit extends TestUnit {
 
             @Override
             public void disarm() {
-                disarmed++;
+                disarmCount++;
             }
 
             @Override

@@ -14,31 +14,31 @@ import java.util.Set;
 import org.slf4j.LoggerFactory;
 
 /** Records on this node's disk what the agent is about to do, before it does it. */
-public interface Journal {
+public interface OperationStore {
 
     /** The name of its file in the state directory. */
     String FILE_NAME = "operation.json";
 
     /** The last entry. A journal that cannot be understood is an error: guessing could leave a member down. */
-    Optional<JournalEntry> read() throws JournalException;
+    Optional<OperationCheckpoint> read() throws OperationStoreException;
 
     /** What this agent did to etcd last; empty if that cannot be read. */
     default Optional<LastOperation> lastOperation() {
         try {
             return read().map(last -> new LastOperation(
-                    last.operation(),
+                    last.operationId(),
                     last.kind(),
                     last.state(),
                     last.phase(),
-                    Optional.ofNullable(last.invocationBefore())));
-        } catch (JournalException e) {
-            LoggerFactory.getLogger(Journal.class).debug("{}", e.getMessage());
+                    Optional.ofNullable(last.previousInvocationId())));
+        } catch (OperationStoreException e) {
+            LoggerFactory.getLogger(OperationStore.class).debug("{}", e.getMessage());
             return Optional.empty();
         }
     }
 
     /** The report without the findings that a running recovery or rebuild has caused deliberately. */
-    default PreflightReport excuse(PreflightReport report) {
+    default PreflightReport withoutExpectedFindings(PreflightReport report) {
         Optional<LastOperation> last = report.findings().isEmpty() ? Optional.empty() : lastOperation();
         if (last.isEmpty()
                 || last.get().state() != OperationState.RUNNING
@@ -53,33 +53,33 @@ public interface Journal {
     }
 
     /** Writes the entry and returns when it has reached the disk. */
-    void write(JournalEntry entry) throws JournalException;
+    void write(OperationCheckpoint checkpoint) throws OperationStoreException;
 
     /**
      * Writes the entry, and only logs a failure. For steps that must not depend on the disk: an etcd that is down is
      * started even if nothing can be written.
      */
-    default void writeIfPossible(JournalEntry entry) {
+    default void tryWrite(OperationCheckpoint checkpoint) {
         try {
-            write(entry);
-        } catch (JournalException e) {
-            LoggerFactory.getLogger(Journal.class).warn("continuing without the journal: {}", e.getMessage());
+            write(checkpoint);
+        } catch (OperationStoreException e) {
+            LoggerFactory.getLogger(OperationStore.class).warn("continuing without the journal: {}", e.getMessage());
         }
     }
 
     /** A journal in one file, which is replaced as a whole. */
-    static Journal in(AtomicFile file) {
-        return new Journal() {
+    static OperationStore of(AtomicFile file) {
+        return new OperationStore() {
             @Override
-            public Optional<JournalEntry> read() throws JournalException {
+            public Optional<OperationCheckpoint> read() throws OperationStoreException {
                 try {
                     Optional<String> text = file.read();
                     return text.isEmpty()
                             ? Optional.empty()
-                            : Optional.of(
-                                    VersionedJson.read(text.get(), JournalEntry.class, "the journal " + file.path()));
+                            : Optional.of(VersionedJson.read(
+                                    text.get(), OperationCheckpoint.class, "the journal " + file.path()));
                 } catch (IOException | CoordinationException e) {
-                    throw new JournalException(
+                    throw new OperationStoreException(
                             "the journal " + file.path() + " cannot be read: " + e.getMessage()
                                     + "; nothing is stopped on this node until it is moved aside and the agent"
                                     + " restarted: mv "
@@ -89,11 +89,11 @@ public interface Journal {
             }
 
             @Override
-            public void write(JournalEntry entry) throws JournalException {
+            public void write(OperationCheckpoint checkpoint) throws OperationStoreException {
                 try {
-                    file.write(VersionedJson.write(entry));
+                    file.write(VersionedJson.write(checkpoint));
                 } catch (IOException e) {
-                    throw new JournalException(
+                    throw new OperationStoreException(
                             "the journal " + file.path() + " cannot be written: " + e.getMessage(), e);
                 }
             }

@@ -48,7 +48,7 @@ import org.jspecify.annotations.Nullable;
  *
  * @param call the timeout of a call to etcd
  */
-public record DependenciesBesideOneMember(EtcdConnections connections, URI endpoint, Duration call) {
+public record EngineFixture(EtcdConnections connections, URI endpoint, Duration call) {
 
     static final Keys KEYS = new Keys("/beside-one-member");
 
@@ -65,21 +65,21 @@ public record DependenciesBesideOneMember(EtcdConnections connections, URI endpo
     }
 
     /** The entry of an operation that has not begun. */
-    static JournalEntry accepted(String operation, OperationRequest request) {
-        return JournalEntry.of(operation, request, "nobody", NODE, Optional.of("this boot"), BEGAN);
+    static OperationCheckpoint newCheckpoint(String operation, OperationRequest request) {
+        return OperationCheckpoint.of(operation, request, "nobody", NODE, Optional.of("this boot"), BEGAN);
     }
 
     /** The journal entry that an agent leaves if it dies in this phase of operation op-1. */
-    public static JournalEntry left(
+    public static OperationCheckpoint checkpoint(
             OperationKind kind, Phase phase, @Nullable String invocation, @Nullable String step) {
-        return left(kind, phase, invocation, step, "this boot");
+        return checkpoint(kind, phase, invocation, step, "this boot");
     }
 
-    public static JournalEntry left(
+    public static OperationCheckpoint checkpoint(
             OperationKind kind, Phase phase, @Nullable String invocation, @Nullable String step, String boot) {
-        return JournalEntry.of("op-1", request(kind).withHook(step), "nobody", NODE, Optional.of(boot), BEGAN)
-                .at(phase)
-                .before(Optional.ofNullable(invocation));
+        return OperationCheckpoint.of("op-1", request(kind).withHook(step), "nobody", NODE, Optional.of(boot), BEGAN)
+                .withPhase(phase)
+                .withPreviousInvocationId(Optional.ofNullable(invocation));
     }
 
     EtcdFailover etcd() {
@@ -110,11 +110,12 @@ public record DependenciesBesideOneMember(EtcdConnections connections, URI endpo
         return etcd().get(KEYS.disruption(), call).isPresent();
     }
 
-    public Dependencies with(EtcdUnit unit, Supplier<HealthObservation> look, Journal journal, Time time) {
+    public Dependencies with(EtcdUnit unit, Supplier<HealthObservation> look, OperationStore journal, Time time) {
         return with(unit, new TestSteps(), look, journal, time);
     }
 
-    public Dependencies with(EtcdUnit unit, Hooks steps, Supplier<HealthObservation> look, Journal journal, Time time) {
+    public Dependencies with(
+            EtcdUnit unit, Hooks steps, Supplier<HealthObservation> look, OperationStore journal, Time time) {
         return with(unit, steps, look, journal, time, Optional.empty());
     }
 
@@ -123,7 +124,7 @@ public record DependenciesBesideOneMember(EtcdConnections connections, URI endpo
             EtcdUnit unit,
             Hooks steps,
             Supplier<HealthObservation> look,
-            Journal journal,
+            OperationStore journal,
             Time time,
             Optional<ConfiguredMember> configured) {
         EtcdFailover etcd = etcd();
@@ -140,7 +141,7 @@ public record DependenciesBesideOneMember(EtcdConnections connections, URI endpo
                 endpoint,
                 () -> configured,
                 () -> Optional.of(NODE),
-                DependenciesBesideOneMember::noDiagnosis,
+                EngineFixture::noDiagnosis,
                 LONG,
                 LONG,
                 time);
@@ -179,7 +180,7 @@ public record DependenciesBesideOneMember(EtcdConnections connections, URI endpo
     }
 
     /** Returns a run that continues from the checkpoint. */
-    public static OperationRun resume(JournalEntry checkpoint, Dependencies dependencies) {
+    public static OperationRun resume(OperationCheckpoint checkpoint, Dependencies dependencies) {
         Time time = dependencies.time();
         OperationEvents events = new OperationEvents(checkpoint, NODE.memberName(), new Heartbeat(time::nanos), time);
         return new OperationRun(checkpoint, request(checkpoint.kind()), Duration.ZERO, NODE, events, dependencies);
@@ -190,28 +191,28 @@ public record DependenciesBesideOneMember(EtcdConnections connections, URI endpo
     }
 
     /** A journal on a disk that outlives the agents of a test. */
-    public static final class MemoryJournal implements Journal {
+    public static final class InMemoryOperationStore implements OperationStore {
 
-        volatile Optional<JournalEntry> entry = Optional.empty();
+        volatile Optional<OperationCheckpoint> checkpoint = Optional.empty();
         volatile boolean full;
 
-        public static MemoryJournal with(JournalEntry left) {
-            MemoryJournal journal = new MemoryJournal();
-            journal.entry = Optional.of(left);
+        public static InMemoryOperationStore with(OperationCheckpoint left) {
+            InMemoryOperationStore journal = new InMemoryOperationStore();
+            journal.checkpoint = Optional.of(left);
             return journal;
         }
 
         @Override
-        public Optional<JournalEntry> read() {
-            return entry;
+        public Optional<OperationCheckpoint> read() {
+            return checkpoint;
         }
 
         @Override
-        public void write(JournalEntry written) throws JournalException {
+        public void write(OperationCheckpoint written) throws OperationStoreException {
             if (full) {
-                throw new JournalException("the disk is full", new IOException("a test"));
+                throw new OperationStoreException("the disk is full", new IOException("a test"));
             }
-            entry = Optional.of(written);
+            checkpoint = Optional.of(written);
         }
     }
 }

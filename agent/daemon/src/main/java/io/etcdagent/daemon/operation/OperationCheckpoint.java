@@ -16,27 +16,27 @@ import org.jspecify.annotations.Nullable;
  * The one entry of the journal: the running operation, or the last one.
  *
  * @param phase the phase that the operation was about to begin
- * @param invocationBefore the run of etcd that is to be stopped; null if there is none
- * @param boot the boot of this host in which it began; null if that is not known
+ * @param previousInvocationId the run of etcd that is to be stopped; null if there is none
+ * @param bootId the boot of this host in which it began; null if that is not known
  * @param overrides the soft gates that the request overrides
  * @param between the operator's step that is run while etcd is down
  * @param replacement the plan of a recovery that is past its point of no return
- * @param earlier an unfinished operation on this member, from before this one. It continues if this one ends without
+ * @param previous an unfinished operation on this member, from before this one. It continues if this one ends without
  *     having changed anything. Only a recovery or a rebuild begins beside an unfinished operation
  * @param baseline null until it is known
- * @param heldDown why etcd was not started after the stop, and stays down until an operator starts it; null normally
+ * @param holdDownReason why etcd was not started after the stop, and stays down until an operator starts it; null normally
  * @param mismatch whether crash recovery found other members or older data than in the baseline
  */
 @Json
-public record JournalEntry(
-        String operation,
+public record OperationCheckpoint(
+        String operationId,
         OperationKind kind,
         OperationState state,
         Phase phase,
         String clusterId,
         String memberId,
-        @Nullable String invocationBefore,
-        @Nullable String boot,
+        @Nullable String previousInvocationId,
+        @Nullable String bootId,
         long settleMillis,
         List<String> overrides,
         @Nullable String between,
@@ -44,9 +44,9 @@ public record JournalEntry(
         String requestedBy,
         String startedAt,
         @Nullable ReplacementPlan replacement,
-        @Nullable JournalEntry earlier,
+        @Nullable OperationCheckpoint previous,
         @Nullable Baseline baseline,
-        @Nullable String heldDown,
+        @Nullable String holdDownReason,
         boolean mismatch) {
 
     /**
@@ -75,22 +75,22 @@ public record JournalEntry(
     }
 
     /** The entry of an operation that is about to begin. */
-    static JournalEntry of(
-            String operation,
+    static OperationCheckpoint of(
+            String operationId,
             OperationRequest request,
             String requestedBy,
             LocalNode node,
-            Optional<String> boot,
+            Optional<String> bootId,
             String startedAt) {
-        return new JournalEntry(
-                operation,
+        return new OperationCheckpoint(
+                operationId,
                 request.kind(),
                 OperationState.RUNNING,
                 Phase.QUEUE,
                 node.cluster().hex(),
                 node.member().hex(),
                 null,
-                boot.orElse(null),
+                bootId.orElse(null),
                 OperationRequest.settleTime(request.settleSeconds()).toMillis(),
                 Objects.requireNonNullElse(request.overrides(), List.of()),
                 request.hook(),
@@ -104,16 +104,16 @@ public record JournalEntry(
                 false);
     }
 
-    JournalEntry at(Phase next) {
-        return with(state, next, invocationBefore, replacement, null);
+    OperationCheckpoint withPhase(Phase next) {
+        return with(state, next, previousInvocationId, replacement, null);
     }
 
-    JournalEntry before(Optional<String> invocation) {
+    OperationCheckpoint withPreviousInvocationId(Optional<String> invocation) {
         return with(state, phase, invocation.orElse(null), replacement, null);
     }
 
-    JournalEntry withBaseline(Baseline newBaseline) {
-        return with(newBaseline, heldDown, mismatch);
+    OperationCheckpoint withBaseline(Baseline newBaseline) {
+        return with(newBaseline, holdDownReason, mismatch);
     }
 
     Baseline baselineOrNone() {
@@ -121,99 +121,99 @@ public record JournalEntry(
     }
 
     /** @param cause why etcd must stay down; null once it may be started again */
-    JournalEntry withHeldDown(@Nullable String cause) {
+    OperationCheckpoint withHoldDownReason(@Nullable String cause) {
         return with(baseline, cause, mismatch);
     }
 
-    JournalEntry withMismatch() {
-        return with(baseline, heldDown, true);
+    OperationCheckpoint withMismatch() {
+        return with(baseline, holdDownReason, true);
     }
 
-    public JournalEntry replacing(ReplacementPlan plan) {
-        return with(state, phase, invocationBefore, plan, null);
+    public OperationCheckpoint withReplacement(ReplacementPlan plan) {
+        return with(state, phase, previousInvocationId, plan, null);
     }
 
-    JournalEntry ended(OperationState end) {
-        return with(end, phase, invocationBefore, replacement, null);
+    OperationCheckpoint withState(OperationState end) {
+        return with(end, phase, previousInvocationId, replacement, null);
     }
 
-    JournalEntry after(Optional<JournalEntry> unfinished) {
-        return with(state, phase, invocationBefore, replacement, unfinished.orElse(null));
+    OperationCheckpoint withPrevious(Optional<OperationCheckpoint> unfinished) {
+        return with(state, phase, previousInvocationId, replacement, unfinished.orElse(null));
     }
 
     /** The entry to write if this operation ends without having changed anything. */
-    public JournalEntry undone(OperationState end) {
-        return earlier == null ? ended(end) : earlier;
+    public OperationCheckpoint afterUndo(OperationState end) {
+        return previous == null ? withState(end) : previous;
     }
 
     /** Whether the member did not come back as the operation intended, which must stop a rollout. */
-    public boolean failedVerification() {
-        return mismatch || heldDown != null;
+    public boolean hasFailedVerification() {
+        return mismatch || holdDownReason != null;
     }
 
-    boolean reboots() {
+    boolean isReboot() {
         return OperationRequest.isRebootHook(between) || kind == OperationKind.REBOOT_LOCK;
     }
 
-    boolean running() {
+    boolean isRunning() {
         return state == OperationState.RUNNING;
     }
 
     /** Whether this operation may have stopped etcd. */
-    public boolean mayHaveStopped() {
-        return running() && kind.mayHaveStoppedEtcd(phase);
+    public boolean mayHaveStoppedEtcd() {
+        return isRunning() && kind.mayHaveStoppedEtcd(phase);
     }
 
     /** The unfinished operation that the next entry must keep: this one, or the earlier one. */
-    public Optional<JournalEntry> unfinished() {
-        return mayHaveStopped() ? Optional.of(this) : Optional.ofNullable(earlier);
+    public Optional<OperationCheckpoint> findUnfinished() {
+        return mayHaveStoppedEtcd() ? Optional.of(this) : Optional.ofNullable(previous);
     }
 
     /** Whether it is starting etcd, or has started it. */
-    public boolean startBegan() {
+    public boolean hasReachedStart() {
         return kind.startBegan(phase);
     }
 
     /** Whether it is an explicit stop or a reboot lock that may have been carried out, and so lasts until a start. */
-    boolean lastsUntilStart() {
-        return running() && kind.lastsUntilStart(phase);
+    boolean needsExplicitStart() {
+        return isRunning() && kind.lastsUntilStart(phase);
     }
 
     /**
      * Whether etcd must stay down: after an explicit stop, or because its start would do harm. A recovery that has changed
      * nothing yet does not end that.
      */
-    boolean keepsDown() {
-        return abandonedRecovery()
-                ? earlier != null && earlier.keepsDown()
-                : (lastsUntilStart() && kind == OperationKind.STOP) || (running() && heldDown != null);
+    boolean keepsMemberDown() {
+        return isUncommittedReplacement()
+                ? previous != null && previous.keepsMemberDown()
+                : (needsExplicitStart() && kind == OperationKind.STOP) || (isRunning() && holdDownReason != null);
     }
 
     /** Whether a recovery or a rebuild is past its point of no return. */
-    public boolean replacesMember() {
-        return running() && kind.replacesMember(phase);
+    public boolean isCommittedReplacement() {
+        return isRunning() && kind.replacesMember(phase);
     }
 
     /** Whether the agent died during a recovery or a rebuild that had not changed anything yet. */
-    boolean abandonedRecovery() {
-        return running() && kind.makesNewMember() && !replacesMember();
+    boolean isUncommittedReplacement() {
+        return isRunning() && kind.makesNewMember() && !isCommittedReplacement();
     }
 
-    private JournalEntry with(
+    private OperationCheckpoint with(
             OperationState newState,
             Phase newPhase,
             @Nullable String newInvocation,
             @Nullable ReplacementPlan newReplacement,
-            @Nullable JournalEntry newEarlier) {
-        return new JournalEntry(
-                operation,
+            @Nullable OperationCheckpoint newEarlier) {
+        return new OperationCheckpoint(
+                operationId,
                 kind,
                 newState,
                 newPhase,
                 clusterId,
                 memberId,
                 newInvocation,
-                boot,
+                bootId,
                 settleMillis,
                 overrides,
                 between,
@@ -223,20 +223,21 @@ public record JournalEntry(
                 newReplacement,
                 newEarlier,
                 baseline,
-                heldDown,
+                holdDownReason,
                 mismatch);
     }
 
-    private JournalEntry with(@Nullable Baseline newBaseline, @Nullable String newHeldDown, boolean newMismatch) {
-        return new JournalEntry(
-                operation,
+    private OperationCheckpoint with(
+            @Nullable Baseline newBaseline, @Nullable String newHeldDown, boolean newMismatch) {
+        return new OperationCheckpoint(
+                operationId,
                 kind,
                 state,
                 phase,
                 clusterId,
                 memberId,
-                invocationBefore,
-                boot,
+                previousInvocationId,
+                bootId,
                 settleMillis,
                 overrides,
                 between,
@@ -244,7 +245,7 @@ public record JournalEntry(
                 requestedBy,
                 startedAt,
                 replacement,
-                earlier,
+                previous,
                 newBaseline,
                 newHeldDown,
                 newMismatch);

@@ -1,13 +1,13 @@
 package io.etcdagent.daemon.operation;
 
 /** The journal cannot be read or written; nothing may be stopped without it. */
-public final class JournalException extends Exception {
+public final class OperationStoreException extends Exception {
 
     private static final long serialVersionUID = 1;
 
     private final String words;
 
-    public JournalException(String words, Throwable cause) {
+    public OperationStoreException(String words, Throwable cause) {
         super(words, cause);
         this.words = words;
     }
