@@ -6,8 +6,8 @@ import io.etcdagent.ctl.terminal.Color;
 import io.etcdagent.ctl.terminal.KeyFormat;
 import io.etcdagent.ctl.terminal.Table;
 import io.etcdagent.datadir.Corruption;
+import io.etcdagent.datadir.CorruptionCollector;
 import io.etcdagent.datadir.CorruptionException;
-import io.etcdagent.datadir.Corruptions;
 import io.etcdagent.datadir.PrefixSizes;
 import io.etcdagent.datadir.StoredMember;
 import io.etcdagent.datadir.backend.BoltCheck;
@@ -310,21 +310,21 @@ final class DbCommand {
         public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
             return read(ctl, KeyStore::check, (result, corruptions) -> {
                 ctl.print(result, DbCheckCommand::lines);
-                return result.sound() ? ExitCode.OK : ExitCode.FAILED;
+                return result.valid() ? ExitCode.OK : ExitCode.FAILED;
             });
         }
 
-        private static List<String> lines(BoltCheck.Result result) {
+        private static List<String> lines(BoltCheck.CheckResult result) {
             String pages = result.usedPages() + " pages in use, " + result.freePages() + " free; " + result.buckets()
                     + " buckets, " + result.entries() + " entries";
-            if (result.sound()) {
+            if (result.valid()) {
                 return List.of(result.file() + Color.GREEN.apply(" is sound")
-                        + (result.checksumFits().isEmpty() ? "" : ", and its checksum matches") + ": " + pages);
+                        + (result.checksumValid().isEmpty() ? "" : ", and its checksum matches") + ": " + pages);
             }
             List<String> lines = new ArrayList<>();
-            lines.add(result.file() + Color.RED.apply(" is damaged") + " in " + result.damageCount()
-                    + (result.damageCount() == 1 ? " place" : " places") + "; readable: " + pages);
-            lines.addAll(formatCorruptions(result.damages(), result.damageCount()));
+            lines.add(result.file() + Color.RED.apply(" is damaged") + " in " + result.corruptionCount()
+                    + (result.corruptionCount() == 1 ? " place" : " places") + "; readable: " + pages);
+            lines.addAll(formatCorruptions(result.corruptions(), result.corruptionCount()));
             lines.add(
                     "  if this is a member's file, do not start its etcd; to replace the member: etcd-agentctl recover"
                             + " --dry-run");
@@ -337,7 +337,7 @@ final class DbCommand {
     @FunctionalInterface
     private interface ResultPrinter<T> {
         /** @param corruptions the damaged parts, which are missing in {@code read} */
-        ExitCode show(T read, Corruptions corruptions) throws AgentException, CommandException;
+        ExitCode show(T read, CorruptionCollector corruptions) throws AgentException, CommandException;
     }
 
     private <T> ExitCode read(EtcdAgentCtl ctl, KeyStore.Reading<T> reader, ResultPrinter<T> show)
@@ -358,13 +358,13 @@ final class DbCommand {
             throw new CommandException(ExitCode.FAILED, String.valueOf(e.getMessage()));
         }
         ExitCode code = show.show(result.value(), result.corruptions());
-        Corruptions corruptions = result.corruptions();
+        CorruptionCollector corruptions = result.corruptions();
         if (corruptions.count() == 0) {
             return code;
         }
         String name = file.toString();
         ctl.terminal().printError("etcd-agentctl: " + name + " is damaged, and the output is incomplete:");
-        formatCorruptions(corruptions.first(), corruptions.count()).forEach(ctl.terminal()::printError);
+        formatCorruptions(corruptions.retained(), corruptions.count()).forEach(ctl.terminal()::printError);
         ctl.terminal().printError("  to see all damage: etcd-agentctl db check --file " + name);
         return ExitCode.FAILED;
     }
@@ -379,8 +379,8 @@ final class DbCommand {
         return lines;
     }
 
-    private KeySource toKeySource(long revision, Stream<InspectLine> lines, Corruptions corruptions) {
-        Optional<Problem> corruption = corruptions.first().stream()
+    private KeySource toKeySource(long revision, Stream<InspectLine> lines, CorruptionCollector corruptions) {
+        Optional<Problem> corruption = corruptions.retained().stream()
                 .findFirst()
                 .map(first -> Problem.of(
                         "/problems/damaged-file",
@@ -392,7 +392,7 @@ final class DbCommand {
     }
 
     private boolean isInUse() {
-        return LockTable.ofKernel().holds(file);
+        return LockTable.system().isLocked(file);
     }
 
     private static InspectLine table(PrefixSizes.Size size) {
@@ -401,7 +401,7 @@ final class DbCommand {
                 size.depth(),
                 size.keys(),
                 size.bytes(),
-                size.newestRevision(),
+                size.latestRevision(),
                 size.folded() == 0 ? null : size.folded()));
     }
 

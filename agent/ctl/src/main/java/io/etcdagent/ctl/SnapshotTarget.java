@@ -118,7 +118,7 @@ final class SnapshotTarget {
         if (mismatch.isPresent()) {
             throw new IOException("it was damaged in transit: " + mismatch.get());
         }
-        return checksum.ofWhole();
+        return checksum.snapshotSha256();
     }
 
     private void publish(Path tempFile) throws IOException {

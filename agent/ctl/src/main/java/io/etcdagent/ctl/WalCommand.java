@@ -5,8 +5,8 @@ import static io.etcdagent.ctl.CommandException.usage;
 import io.etcdagent.ctl.terminal.Color;
 import io.etcdagent.datadir.MemberFiles;
 import io.etcdagent.datadir.wal.LockTable;
-import io.etcdagent.datadir.wal.WalDamage;
-import io.etcdagent.datadir.wal.WalDamage.Etcd;
+import io.etcdagent.datadir.wal.WalCorruption;
+import io.etcdagent.datadir.wal.WalCorruption.EtcdAction;
 import io.etcdagent.datadir.wal.WalSummary;
 import java.io.IOException;
 import java.nio.file.AccessDeniedException;
@@ -83,9 +83,9 @@ final class WalCommand {
         @Override
         public ExitCode run(EtcdAgentCtl ctl) throws CommandException {
             return read(ctl, files -> {
-                WalSummary summary = WalSummary.of(files, LockTable.ofKernel(), () -> {});
+                WalSummary summary = WalSummary.of(files, LockTable.system(), () -> {});
                 ctl.print(summary, WalSummaryCommand::lines);
-                return summary.damage().isEmpty() ? ExitCode.OK : ExitCode.FAILED;
+                return summary.corruptions().isEmpty() ? ExitCode.OK : ExitCode.FAILED;
             });
         }
 
@@ -104,25 +104,25 @@ final class WalCommand {
                                     + (state.vote().equals("0") ? "nobody" : state.vote()) + ", committed up to "
                                     + index(state.commit()))
                             .orElse("none: it never voted, and no entry is known to be committed"));
-            lines.add("  end     " + wal.endsAt().segment() + " at byte "
-                    + wal.endsAt().offset());
+            lines.add(
+                    "  end     " + wal.end().segment() + " at byte " + wal.end().offset());
             lines.add("  start   "
-                    + (wal.possible()
+                    + (wal.startable()
                             ? "etcd replays the log from "
                                     + wal.startSnapshot()
                                             .map(name -> "snapshot " + name)
                                             .orElse("the first entry")
-                                    + ", up to entry " + index(wal.startsUpTo())
+                                    + ", up to entry " + index(wal.lastIndexAtStart())
                             : Color.RED.apply("etcd cannot start from this") + "; see below"));
-            wal.damage().forEach(damage -> lines.addAll(damage(damage)));
+            wal.corruptions().forEach(damage -> lines.addAll(damage(damage)));
             if (wal.running()) {
                 return lines;
             }
-            if (wal.damage().stream().anyMatch(damage -> damage.etcd() == Etcd.CUTS_OFF)) {
+            if (wal.corruptions().stream().anyMatch(damage -> damage.etcdAction() == EtcdAction.TRUNCATE)) {
                 lines.add("  confirmed writes may be lost");
                 lines.add("  next: before you start etcd: etcd-agentctl diagnose");
             }
-            if (!wal.possible()) {
+            if (!wal.startable()) {
                 lines.add("  next: do not change these files; look for disk errors: dmesg -T | tail -50");
                 lines.add("  next: etcd-agentctl diagnose; to replace the member: etcd-agentctl recover --dry-run");
             }
@@ -136,15 +136,15 @@ final class WalCommand {
     }
 
     /** Describes the damage, its place, and what etcd does about it. */
-    private static List<String> damage(WalDamage damage) {
-        Color color = damage.etcd() == Etcd.REFUSES ? Color.RED : Color.YELLOW;
-        String meaning = switch (damage.etcd()) {
-            case CUTS_OFF ->
+    private static List<String> damage(WalCorruption damage) {
+        Color color = damage.etcdAction() == EtcdAction.REFUSE ? Color.RED : Color.YELLOW;
+        String meaning = switch (damage.etcdAction()) {
+            case TRUNCATE ->
                 "etcd treats this as a write cut off by a crash: it removes the incomplete end when it starts";
-            case REFUSES -> "etcd does not start with this";
-            case PASSES_OVER -> "etcd moves this file aside and starts without it";
+            case REFUSE -> "etcd does not start with this";
+            case SKIP -> "etcd moves this file aside and starts without it";
         };
-        return List.of(color.apply(damage.kind().word()) + ": " + damage, "  " + meaning);
+        return List.of(color.apply(damage.kind().wireName()) + ": " + damage, "  " + meaning);
     }
 
     private static String index(long index) {

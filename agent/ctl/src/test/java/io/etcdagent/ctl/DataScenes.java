@@ -10,7 +10,7 @@ import static java.nio.charset.StandardCharsets.ISO_8859_1;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
 import io.etcdagent.datadir.testing.StoreWriter;
-import io.etcdagent.datadir.testing.WalFiles;
+import io.etcdagent.datadir.testing.WalWriter;
 import io.etcdagent.protocol.InspectLine;
 import io.etcdagent.protocol.InspectLine.EventKind;
 import io.etcdagent.protocol.InspectLine.EventView;
@@ -305,24 +305,24 @@ final class DataScenes {
     private static void writeLogs(Path directory) throws IOException {
         log(directory.resolve("data")).save(1024);
 
-        WalFiles hit = log(directory.resolve("hit")).put(4, 2, "hit").put(5, 2, "left");
+        WalWriter hit = log(directory.resolve("hit")).put(4, 2, "hit").put(5, 2, "left");
         List<Integer> borders = hit.save(1024);
         byte[] bytes = Files.readAllBytes(hit.file());
         bytes[borders.get(borders.size() - 3) + 30] ^= 1;
         Files.write(hit.file(), bytes);
 
-        WalFiles torn = log(directory.resolve("torn"));
+        WalWriter torn = log(directory.resolve("torn"));
         int end = torn.save(0).stream().mapToInt(border -> border).max().orElseThrow();
         Files.write(torn.file(), Arrays.copyOf(Files.readAllBytes(torn.file()), end - 12));
 
-        WalFiles incomplete = log(directory.resolve("incomplete"));
+        WalWriter incomplete = log(directory.resolve("incomplete"));
         incomplete.save(1024);
         Files.move(incomplete.file(), incomplete.file().resolveSibling("0000000000000001-0000000000000004.wal"));
     }
 
-    private static WalFiles log(Path data) {
-        WalFiles log = new WalFiles(data.resolve("member/wal"));
-        log.confChange(1, 1, 0, WalFiles.MEMBER, "{\"id\":1,\"peerURLs\":[\"http://a:2380\"],\"name\":\"a\"}");
-        return log.put(2, 1, "plain").put(3, 2, "bin\u0001ary\\").state(2, WalFiles.MEMBER, 3);
+    private static WalWriter log(Path data) {
+        WalWriter log = new WalWriter(data.resolve("member/wal"));
+        log.confChange(1, 1, 0, WalWriter.MEMBER, "{\"id\":1,\"peerURLs\":[\"http://a:2380\"],\"name\":\"a\"}");
+        return log.put(2, 1, "plain").put(3, 2, "bin\u0001ary\\").state(2, WalWriter.MEMBER, 3);
     }
 }

@@ -34,7 +34,7 @@ import io.etcdagent.daemon.diagnosis.NextStartDiagnosis;
 import io.etcdagent.daemon.discovery.ConfigWarnings.ConfigProblem;
 import io.etcdagent.daemon.discovery.LocalMember;
 import io.etcdagent.daemon.discovery.SourcedValue;
-import io.etcdagent.daemon.etcd.CurrentTls;
+import io.etcdagent.daemon.etcd.ClientTls;
 import io.etcdagent.daemon.etcd.EtcdFailover;
 import io.etcdagent.daemon.etcd.EtcdHttp;
 import io.etcdagent.daemon.etcd.EtcdLogin;
@@ -118,7 +118,7 @@ final class Agent implements AutoCloseable {
     private final OperationStore journal;
     private final NodeIdentity identity;
     private final Threads threads;
-    private final Optional<CurrentTls> tls;
+    private final Optional<ClientTls> tls;
     private final EtcdClient etcd;
     private final RollbackDetector rollbacks;
     private final UnitHistory unitHistory;
@@ -164,7 +164,7 @@ final class Agent implements AutoCloseable {
         journal = platform.journal(state);
         identity = new NodeIdentity(hostName(), version, unit.name(), platform.unitKind(), unit.manualCommands());
         threads = new Threads();
-        tls = config.tls().map(files -> new CurrentTls(files, nanoClock));
+        tls = config.tls().map(files -> new ClientTls(files, nanoClock));
         EventCounters counters = new EventCounters(nanoClock);
         etcd = new EtcdClient(config, threads, tls, this::cluster, nanoClock);
 
@@ -203,7 +203,7 @@ final class Agent implements AutoCloseable {
         newConnections = new NewConnectionProbe(
                 etcd.connections(),
                 tls,
-                config.member().flatMap(LocalMember::peerClientFiles).map(files -> new CurrentTls(files, nanoClock)),
+                config.member().flatMap(LocalMember::peerClientFiles).map(files -> new ClientTls(files, nanoClock)),
                 threads.askers,
                 time);
         nodeMonitor = new NodeMonitor(
@@ -246,7 +246,7 @@ final class Agent implements AutoCloseable {
                 health::refreshOrUnknown,
                 () -> platform.discover(config.unit()).member().or(config::member),
                 journal::lastOperation,
-                new DiskReader(LockTable.ofKernel(), nanoClock),
+                new DiskReader(LockTable.system(), nanoClock),
                 rollbacks::marks);
         Dependencies dependencies = new Dependencies(
                 unit,
@@ -491,7 +491,7 @@ final class Agent implements AutoCloseable {
     private List<String> remarks() {
         return Stream.of(
                         mismatch(cluster().localMember()),
-                        tls.flatMap(CurrentTls::fault).map(fault -> "The TLS files cannot be used: " + fault + "."),
+                        tls.flatMap(ClientTls::error).map(fault -> "The TLS files cannot be used: " + fault + "."),
                         tlsListener.flatMap(TlsListener::error),
                         // An agent that cannot read the rollout takes no part in it, and operators must know that.
                         rollouts.notUnderstood().map(why -> "This agent ignores the rollout: " + why + "."))
@@ -538,9 +538,9 @@ final class Agent implements AutoCloseable {
 
     private void logProblems() {
         problems.get().forEach(problem -> log.warn("{}", problem.describe()));
-        tls.flatMap(CurrentTls::fault)
+        tls.flatMap(ClientTls::error)
                 .ifPresent(fault -> log.warn("{}. There is no TLS connection to etcd until that is fixed.", fault));
-        config.login().flatMap(EtcdLogin::fault).ifPresent(fault -> log.warn("{}", fault));
+        config.login().flatMap(EtcdLogin::error).ifPresent(fault -> log.warn("{}", fault));
     }
 
     /** Whether an operation is running. If the agent exited now, its next process would have to finish it. */

@@ -3,9 +3,9 @@ package io.etcdagent.daemon;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.config.AgentConfig;
+import io.etcdagent.daemon.etcd.ClientTls;
 import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.etcd.Credentials;
-import io.etcdagent.daemon.etcd.CurrentTls;
 import io.etcdagent.daemon.etcd.EtcdConnection;
 import io.etcdagent.daemon.etcd.EtcdConnections;
 import io.etcdagent.daemon.etcd.EtcdException;
@@ -37,7 +37,7 @@ final class EtcdClient implements AutoCloseable {
     EtcdClient(
             AgentConfig config,
             Threads threads,
-            Optional<CurrentTls> tls,
+            Optional<ClientTls> tls,
             Supplier<ClusterView> cluster,
             LongSupplier nanoClock) {
         this.endpoint = config.endpoint();
@@ -71,12 +71,12 @@ final class EtcdClient implements AutoCloseable {
 
     private List<EtcdConnection> othersFirst() {
         return cluster.get().endpointsOthersFirst(endpoint).stream()
-                .map(connections::to)
+                .map(connections::get)
                 .toList();
     }
 
     private List<EtcdConnection> localFirst() {
-        return Stream.concat(Stream.of(connections.to(endpoint)), othersFirst().stream())
+        return Stream.concat(Stream.of(connections.get(endpoint)), othersFirst().stream())
                 .distinct()
                 .toList();
     }
@@ -84,14 +84,14 @@ final class EtcdClient implements AutoCloseable {
     /** Connects to the member with this name or ID, or to the local member if the name is empty. */
     EtcdConnection named(String member) throws EtcdException {
         if (member.isEmpty()) {
-            return connections.to(endpoint);
+            return connections.get(endpoint);
         }
         return cluster.get().observations().stream()
                 .filter(seen -> seen.member().name().equals(member)
                         || seen.member().id().hex().equals(member))
                 .findFirst()
                 .flatMap(MemberObservation::endpoint)
-                .map(connections::to)
+                .map(connections::get)
                 .orElseThrow(() -> new EtcdException(
                         EtcdException.Kind.NOT_FOUND,
                         "no member of this cluster that answers has the name or id " + member

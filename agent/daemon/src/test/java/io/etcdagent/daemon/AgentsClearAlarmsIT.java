@@ -96,7 +96,7 @@ final class AgentsClearAlarmsIT {
     }
 
     private EtcdConnection member() {
-        return connections.to(agents.get(0).endpoint());
+        return connections.get(agents.get(0).endpoint());
     }
 
     private void raise(Alarm alarm) {
@@ -203,7 +203,7 @@ final class AgentsClearAlarmsIT {
                     .toList();
             assertEquals(3, rewritten.size(), rewritten.toString());
             for (TestAgent agent : agents.all()) {
-                assertTrue(connections.to(agent.endpoint()).status(SOON).dbSize() < QUOTA / 2, agent.name());
+                assertTrue(connections.get(agent.endpoint()).status(SOON).dbSize() < QUOTA / 2, agent.name());
             }
             writers.awaitMore(5, SOON);
             assertEquals(List.of(), writers.stopAndFindLostWrites());
@@ -314,7 +314,7 @@ final class AgentsClearAlarmsIT {
         assertEquals(
                 List.of(GateId.DISK_SPACE.wireName(), GateId.DISK_SPACE.wireName()),
                 first.gates().stream().map(GateView::name).toList());
-        assertTrue(connections.to(agents.get(1).endpoint()).status(SOON).dbSize() > QUOTA / 2);
+        assertTrue(connections.get(agents.get(1).endpoint()).status(SOON).dbSize() > QUOTA / 2);
         Object rewritten = backendFile(agents.get(0));
         assertEquals(1, clear(agents.get(1)).gates().size());
         assertEquals(rewritten, backendFile(agents.get(0)), "a defragmented member is left alone");
@@ -334,7 +334,7 @@ final class AgentsClearAlarmsIT {
                 .withEtcd(Map.of("ETCD_QUOTA_BACKEND_BYTES", Long.toString(QUOTA)))
                 .withEmbedded(AgentInThisProcess::start))) {
             TestAgent agent = single.get(0);
-            EtcdConnection member = connections.to(agent.endpoint());
+            EtcdConnection member = connections.get(agent.endpoint());
             assertThrows(EtcdException.class, () -> {
                 for (int i = 0; i < 10_000; i++) {
                     member.commit(Transaction.begin().put("/live/" + i, SMALL_VALUE), SOON);

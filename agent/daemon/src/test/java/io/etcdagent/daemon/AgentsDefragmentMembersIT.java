@@ -47,7 +47,7 @@ final class AgentsDefragmentMembersIT {
     void theLeaderHandsOverAndGivesItsFreePagesBackWhileAllAreWrittenTo(TestAgents agents) throws Exception {
         TestAgent leader = agents.leader();
         TestAgent other = agents.followers().get(0);
-        EtcdConnection etcd = connections.to(leader.endpoint());
+        EtcdConnection etcd = connections.get(leader.endpoint());
         new FreePages(etcd).make();
         long othersSize = size(other);
         try (OutageObserver observer = OutageObserver.ofAgents(agents.all());
@@ -116,6 +116,6 @@ final class AgentsDefragmentMembersIT {
     }
 
     private long size(TestAgent agent) throws Exception {
-        return connections.to(agent.endpoint()).status(SOON).dbSize();
+        return connections.get(agent.endpoint()).status(SOON).dbSize();
     }
 }

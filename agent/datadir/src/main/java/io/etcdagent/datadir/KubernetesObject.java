@@ -28,14 +28,14 @@ public record KubernetesObject(String apiVersion, String kind, String namespace,
             ProtoMessage unknown = new ProtoMessage(bytes.substring(MAGIC.size()));
             ProtoMessage type = unknown.message(1);
             KubernetesObject unnamed = new KubernetesObject(type.text(1), type.text(2), "", "");
-            return Optional.of(unnamed.named(unknown.bytes(2)));
+            return Optional.of(unnamed.withNames(unknown.bytes(2)));
         } catch (IOException e) {
             return Optional.empty();
         }
     }
 
     /** Adds the names from the metadata, which is the first field of every object. */
-    private KubernetesObject named(ByteString object) {
+    private KubernetesObject withNames(ByteString object) {
         try {
             ProtoMessage metadata = new ProtoMessage(object).message(1);
             return new KubernetesObject(apiVersion, kind, metadata.text(3), metadata.text(1));

@@ -22,7 +22,7 @@ import java.util.stream.Stream;
 public record MemberFiles(Path wal, Path snap) {
 
     /** Sequence number and first index. etcd ignores files with other names. */
-    private static final Pattern SEGMENT = Pattern.compile("[0-9a-f]{16}-[0-9a-f]{16}\\.wal");
+    private static final Pattern SEGMENT_NAME = Pattern.compile("[0-9a-f]{16}-[0-9a-f]{16}\\.wal");
 
     /**
      * Finds both directories.
@@ -35,12 +35,12 @@ public record MemberFiles(Path wal, Path snap) {
         Path member = Files.isDirectory(directory.resolve("member")) ? directory.resolve("member") : directory;
         Path snap = member.resolve("snap");
         if (walDirectory.isPresent()) {
-            return new MemberFiles(existing(walDirectory.get()), snap);
+            return new MemberFiles(requireDirectory(walDirectory.get()), snap);
         }
         if (Files.isDirectory(member.resolve("wal"))) {
             return new MemberFiles(member.resolve("wal"), snap);
         }
-        if (segments(existing(directory)).isEmpty()) {
+        if (segments(requireDirectory(directory)).isEmpty()) {
             throw new NoSuchFileException(
                     directory.toString(),
                     null,
@@ -50,7 +50,7 @@ public record MemberFiles(Path wal, Path snap) {
         return new MemberFiles(directory, directory.toAbsolutePath().normalize().resolveSibling("snap"));
     }
 
-    private static Path existing(Path directory) throws IOException {
+    private static Path requireDirectory(Path directory) throws IOException {
         if (!Files.isDirectory(directory)) {
             throw new NoSuchFileException(
                     directory.toString(),
@@ -75,11 +75,11 @@ public record MemberFiles(Path wal, Path snap) {
 
     /** The names of a log's segments, in the order in which etcd reads them. */
     public static List<String> segments(Path directory) throws IOException {
-        return names(directory, SEGMENT);
+        return listNames(directory, SEGMENT_NAME);
     }
 
     /** The file names in a directory that match the whole pattern, sorted. */
-    public static List<String> names(Path directory, Pattern pattern) throws IOException {
+    public static List<String> listNames(Path directory, Pattern pattern) throws IOException {
         try (Stream<Path> files = Files.list(directory)) {
             return files.map(file -> String.valueOf(file.getFileName()))
                     .filter(pattern.asMatchPredicate())

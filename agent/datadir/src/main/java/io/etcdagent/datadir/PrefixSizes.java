@@ -26,38 +26,38 @@ public final class PrefixSizes {
      * @param prefix with which these keys begin; for folded prefixes, the one that contains them
      * @param depth how many levels it is below the root
      * @param bytes the size of keys and values, without the overhead of etcd and its file
-     * @param newestRevision the newest revision that changed one of these keys; 0 if there are none, or for folded
+     * @param latestRevision the newest revision that changed one of these keys; 0 if there are none, or for folded
      *     prefixes
      * @param folded how many prefixes were folded into this entry; 0 for a single prefix
      */
     @SuppressWarnings("ArrayRecordComponent") // never compared, and nobody writes to it
-    public record Size(byte[] prefix, int depth, long keys, long bytes, long newestRevision, long folded) {}
+    public record Size(byte[] prefix, int depth, long keys, long bytes, long latestRevision, long folded) {}
 
     /** Approximately how many bytes a prefix takes in memory, in addition to its name. */
-    private static final long OVERHEAD = 150;
+    private static final long NODE_OVERHEAD_BYTES = 150;
 
     private final int depth;
-    private final long mostMemory;
+    private final long maxMemoryBytes;
     private final Node root;
 
     /**
      * The prefixes of the last key, the longest first. Complete prefixes are among the children of the one that
      * contains them.
      */
-    private final Deque<Node> open = new ArrayDeque<>();
+    private final Deque<Node> openNodes = new ArrayDeque<>();
 
-    private long memory;
+    private long memoryBytes;
 
     /**
      * @param prefix with which every key begins; it is the root
      * @param depth how many levels to count below the root; 0 for the root alone
-     * @param mostMemory approximately how many bytes the prefixes may take in memory, such as {@code 4 << 20}
+     * @param maxMemoryBytes approximately how many bytes the prefixes may take in memory, such as {@code 4 << 20}
      */
-    public PrefixSizes(byte[] prefix, int depth, long mostMemory) {
+    public PrefixSizes(byte[] prefix, int depth, long maxMemoryBytes) {
         this.depth = depth;
-        this.mostMemory = mostMemory;
+        this.maxMemoryBytes = maxMemoryBytes;
         this.root = new Node(prefix);
-        open.push(root);
+        openNodes.push(root);
     }
 
     /**
@@ -66,46 +66,46 @@ public final class PrefixSizes {
      * @param bytes the size of key and value together
      */
     public void add(byte[] key, long bytes, long revision) {
-        while (open.size() > 1 && !open.element().holds(key)) {
-            close();
+        while (openNodes.size() > 1 && !openNodes.element().isPrefixOf(key)) {
+            closeNode();
         }
-        int end = separator(key, open.element().prefix.length);
-        while (open.size() <= depth && end > 0) {
-            open.push(new Node(Arrays.copyOf(key, end)));
-            end = separator(key, end);
+        int end = nextPrefixLength(key, openNodes.element().prefix.length);
+        while (openNodes.size() <= depth && end > 0) {
+            openNodes.push(new Node(Arrays.copyOf(key, end)));
+            end = nextPrefixLength(key, end);
         }
-        for (Node node : open) {
+        for (Node node : openNodes) {
             node.keys++;
             node.bytes += bytes;
-            node.newestRevision = Math.max(node.newestRevision, revision);
+            node.latestRevision = Math.max(node.latestRevision, revision);
         }
     }
 
     /** Returns the root, and then the prefixes in it, the largest first. Each is followed by those in it. */
     public List<Size> finish() {
-        while (open.size() > 1) {
-            close();
+        while (openNodes.size() > 1) {
+            closeNode();
         }
         List<Size> sizes = new ArrayList<>();
-        root.list(0, sizes);
+        root.appendSizes(0, sizes);
         return sizes;
     }
 
     /** The length of the prefix that ends with the next separator; 0 if there is none. */
-    private static int separator(byte[] key, int from) {
-        for (int at = Math.max(1, from); at < key.length; at++) {
-            if (key[at] == '/') {
-                return at + 1;
+    private static int nextPrefixLength(byte[] key, int from) {
+        for (int i = Math.max(1, from); i < key.length; i++) {
+            if (key[i] == '/') {
+                return i + 1;
             }
         }
         return 0;
     }
 
-    private void close() {
-        Node complete = open.pop();
-        open.element().children.add(complete);
-        memory += complete.memory();
-        if (memory > mostMemory) {
+    private void closeNode() {
+        Node completed = openNodes.pop();
+        openNodes.element().children.add(completed);
+        memoryBytes += completed.memoryBytes();
+        if (memoryBytes > maxMemoryBytes) {
             foldSmallerHalf();
         }
     }
@@ -115,13 +115,13 @@ public final class PrefixSizes {
      * prefixes within a folded one belong to the smaller half too.
      */
     private void foldSmallerHalf() {
-        List<Node> complete = new ArrayList<>();
-        open.forEach(node -> node.collect(complete));
-        long[] sizes = complete.stream().mapToLong(node -> node.bytes).sorted().toArray();
-        open.forEach(node -> node.fold(sizes[sizes.length / 2]));
-        complete.clear();
-        open.forEach(node -> node.collect(complete));
-        memory = complete.stream().mapToLong(Node::memory).sum();
+        List<Node> completed = new ArrayList<>();
+        openNodes.forEach(node -> node.collect(completed));
+        long[] sizes = completed.stream().mapToLong(node -> node.bytes).sorted().toArray();
+        openNodes.forEach(node -> node.fold(sizes[sizes.length / 2]));
+        completed.clear();
+        openNodes.forEach(node -> node.collect(completed));
+        memoryBytes = completed.stream().mapToLong(Node::memoryBytes).sum();
     }
 
     private static final class Node {
@@ -130,7 +130,7 @@ public final class PrefixSizes {
         private final List<Node> children = new ArrayList<>();
         private long keys;
         private long bytes;
-        private long newestRevision;
+        private long latestRevision;
         private long folded;
         private long foldedKeys;
         private long foldedBytes;
@@ -139,41 +139,41 @@ public final class PrefixSizes {
             this.prefix = prefix;
         }
 
-        boolean holds(byte[] key) {
+        boolean isPrefixOf(byte[] key) {
             return key.length >= prefix.length && Arrays.equals(key, 0, prefix.length, prefix, 0, prefix.length);
         }
 
-        long memory() {
-            return OVERHEAD + prefix.length;
+        long memoryBytes() {
+            return NODE_OVERHEAD_BYTES + prefix.length;
         }
 
-        void collect(List<Node> all) {
+        void collect(List<Node> nodes) {
             for (Node node : children) {
-                all.add(node);
-                node.collect(all);
+                nodes.add(node);
+                node.collect(nodes);
             }
         }
 
-        void fold(long most) {
+        void fold(long maxBytes) {
             for (Iterator<Node> nodes = children.iterator(); nodes.hasNext(); ) {
                 Node node = nodes.next();
-                if (node.bytes <= most) {
+                if (node.bytes <= maxBytes) {
                     nodes.remove();
                     folded++;
                     foldedKeys += node.keys;
                     foldedBytes += node.bytes;
                 } else {
-                    node.fold(most);
+                    node.fold(maxBytes);
                 }
             }
         }
 
-        void list(int level, List<Size> sizes) {
-            sizes.add(new Size(prefix, level, keys, bytes, newestRevision, 0));
+        void appendSizes(int level, List<Size> sizes) {
+            sizes.add(new Size(prefix, level, keys, bytes, latestRevision, 0));
             children.sort(Comparator.comparingLong((Node node) -> node.bytes)
                     .reversed()
                     .thenComparing(node -> node.prefix, Arrays::compareUnsigned));
-            children.forEach(node -> node.list(level + 1, sizes));
+            children.forEach(node -> node.appendSizes(level + 1, sizes));
             if (folded > 0) {
                 sizes.add(new Size(prefix, level + 1, foldedKeys, foldedBytes, 0, folded));
             }

@@ -34,14 +34,14 @@ public final class ProtoMessage {
 
     /** The number in a field, the last if there are several. */
     public long number(int field) {
-        List<Long> all = fields.getField(field).getVarintList();
-        return all.isEmpty() ? 0 : all.get(all.size() - 1);
+        List<Long> values = fields.getField(field).getVarintList();
+        return values.isEmpty() ? 0 : values.get(values.size() - 1);
     }
 
     /** The bytes in a field, the last if there are several. */
     public ByteString bytes(int field) {
-        List<ByteString> all = allBytes(field);
-        return all.isEmpty() ? ByteString.EMPTY : all.get(all.size() - 1);
+        List<ByteString> values = allBytes(field);
+        return values.isEmpty() ? ByteString.EMPTY : values.get(values.size() - 1);
     }
 
     private List<ByteString> allBytes(int field) {

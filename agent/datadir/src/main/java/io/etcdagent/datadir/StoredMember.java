@@ -37,8 +37,8 @@ public record StoredMember(String id, String name, List<String> peerUrls, List<S
             while (reader.hasNextField()) {
                 switch (reader.nextField()) {
                     case "name" -> name = reader.readString();
-                    case "peerURLs" -> peerUrls = strings(reader);
-                    case "clientURLs" -> clientUrls = strings(reader);
+                    case "peerURLs" -> peerUrls = readStrings(reader);
+                    case "clientURLs" -> clientUrls = readStrings(reader);
                     case "isLearner" -> learner = reader.readBoolean();
                     default -> reader.skipValue();
                 }
@@ -52,7 +52,7 @@ public record StoredMember(String id, String name, List<String> peerUrls, List<S
     }
 
     /** Reads a list. Go writes a list that was never created as null. */
-    private static List<String> strings(JsonReader reader) {
+    private static List<String> readStrings(JsonReader reader) {
         List<String> strings = new ArrayList<>();
         if (!reader.isNullValue()) {
             reader.beginArray();

@@ -11,32 +11,32 @@ import org.junit.jupiter.params.provider.ValueSource;
 class KubernetesObjectTest {
 
     @Test
-    void anObjectIsNamed() {
+    void of_namespacedObject_returnsTypeAndNames() {
         assertEquals(
                 Optional.of(new KubernetesObject("apps/v1", "ReplicaSt", "shop", "web")),
-                of("k8s\0\n\24\n\7apps/v1\22\11ReplicaSt\22\17\n\15\n\3web\22\0\32\4shop"));
+                parse("k8s\0\n\24\n\7apps/v1\22\11ReplicaSt\22\17\n\15\n\3web\22\0\32\4shop"));
     }
 
     @Test
-    void anObjectOfNoNamespaceHasNone() {
+    void of_clusterScopedObject_hasEmptyNamespace() {
         assertEquals(
                 Optional.of(new KubernetesObject("v1", "Node", "", "n")),
-                of("k8s\0\n\12\n\2v1\22\4Node\22\5\n\3\n\1n"));
+                parse("k8s\0\n\12\n\2v1\22\4Node\22\5\n\3\n\1n"));
     }
 
     @Test
-    void anObjectWithUnreadableMetadataStillHasItsKind() {
+    void of_unreadableMetadata_returnsTypeOnly() {
         assertEquals(
-                Optional.of(new KubernetesObject("v1", "Node", "", "")), of("k8s\0\n\12\n\2v1\22\4Node\22\2\n\11"));
+                Optional.of(new KubernetesObject("v1", "Node", "", "")), parse("k8s\0\n\12\n\2v1\22\4Node\22\2\n\11"));
     }
 
     @ParameterizedTest
     @ValueSource(strings = {"", "k8s", "k8s:enc:aescbc:v1:key1:x", "{\"kind\":\"Crd\"}", "k8s\0\n\177"})
-    void otherValuesAreNotRecognised(String value) {
-        assertEquals(Optional.empty(), of(value));
+    void of_otherEncoding_isEmpty(String value) {
+        assertEquals(Optional.empty(), parse(value));
     }
 
-    private static Optional<KubernetesObject> of(String latin1) {
+    private static Optional<KubernetesObject> parse(String latin1) {
         return KubernetesObject.of(latin1.getBytes(StandardCharsets.ISO_8859_1));
     }
 }

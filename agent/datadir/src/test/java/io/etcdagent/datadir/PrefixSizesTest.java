@@ -10,10 +10,10 @@ import org.junit.jupiter.api.Test;
 
 class PrefixSizesTest {
 
-    private static final long ENOUGH = 1 << 20;
+    private static final long MAX_MEMORY_BYTES = 1 << 20;
 
     @Test
-    void keysAreCountedIntoThePrefixesWithWhichTheyBegin() {
+    void finish_aggregatesKeysByPrefix() {
         assertEquals(
                 List.of(
                         "0 '' 5 keys, newest 5",
@@ -24,8 +24,8 @@ class PrefixSizesTest {
     }
 
     @Test
-    void theLargestComesFirst() {
-        PrefixSizes sizes = new PrefixSizes(new byte[0], 1, ENOUGH);
+    void finish_sortsLargestFirst() {
+        PrefixSizes sizes = new PrefixSizes(new byte[0], 1, MAX_MEMORY_BYTES);
         add(sizes, "a/1", 10, 1);
         add(sizes, "b/1", 30, 2);
         add(sizes, "c/1", 20, 3);
@@ -35,7 +35,7 @@ class PrefixSizesTest {
     }
 
     @Test
-    void levelsAreCountedFromThePrefixThatWasAskedFor() {
+    void finish_countsDepthFromRootPrefix() {
         assertEquals(
                 List.of(
                         "0 '/registry/pods/' 3 keys, newest 3",
@@ -48,19 +48,19 @@ class PrefixSizesTest {
     }
 
     @Test
-    void aKeyWithoutTheSeparatorDoesNotBelongToThePrefix() {
+    void finish_keyWithoutSeparator_isNotInPrefix() {
         assertEquals(
                 List.of("0 '' 4 keys, newest 4", "1 'a/' 3 keys, newest 4", "2 'a/b/' 1 keys, newest 4"),
                 sizes("", 3, "a", "a/", "a/b", "a/b/c"));
     }
 
     @Test
-    void withoutKeysOnlyTheRootIsListed() {
+    void finish_noKeys_returnsOnlyRoot() {
         assertEquals(List.of("0 '' 0 keys, newest 0"), sizes("", 2));
     }
 
     @Test
-    void ofAMillionPrefixesTheLargestAreListedAndTheRestIsFolded() {
+    void finish_overMemoryLimit_foldsSmallestPrefixes() {
         PrefixSizes sizes = new PrefixSizes(new byte[0], 2, 100_000);
         long bytes = 0;
         for (int number = 0; number < 1_000_000; number++) {
@@ -68,27 +68,27 @@ class PrefixSizesTest {
             bytes += size;
             add(sizes, "all/" + Integer.toString(10_000_000 + number).substring(1) + "/key", size, number);
         }
-        List<Size> listed = sizes.finish();
-        Size rest = listed.get(listed.size() - 1);
-        List<Size> within = listed.subList(2, listed.size() - 1);
-        assertEquals("all/0999007/", prefix(within.get(0)));
-        assertTrue(within.size() > 300 && within.size() < 1000, () -> within.size() + " are listed");
-        assertEquals(1_000_000, listed.get(0).keys());
-        assertEquals(1_000_000, within.size() + rest.folded());
-        assertEquals(1_000_000, within.size() + rest.keys());
-        assertEquals(bytes, listed.get(0).bytes());
-        assertEquals(bytes, within.stream().mapToLong(Size::bytes).sum() + rest.bytes());
+        List<Size> result = sizes.finish();
+        Size foldedEntry = result.get(result.size() - 1);
+        List<Size> children = result.subList(2, result.size() - 1);
+        assertEquals("all/0999007/", prefix(children.get(0)));
+        assertTrue(children.size() > 300 && children.size() < 1000, () -> children.size() + " are listed");
+        assertEquals(1_000_000, result.get(0).keys());
+        assertEquals(1_000_000, children.size() + foldedEntry.folded());
+        assertEquals(1_000_000, children.size() + foldedEntry.keys());
+        assertEquals(bytes, result.get(0).bytes());
+        assertEquals(bytes, children.stream().mapToLong(Size::bytes).sum() + foldedEntry.bytes());
     }
 
     private static List<String> sizes(String prefix, int depth, String... keys) {
-        PrefixSizes sizes = new PrefixSizes(prefix.getBytes(StandardCharsets.UTF_8), depth, ENOUGH);
+        PrefixSizes sizes = new PrefixSizes(prefix.getBytes(StandardCharsets.UTF_8), depth, MAX_MEMORY_BYTES);
         int revision = 1;
         for (String key : keys) {
             add(sizes, key, 10, revision++);
         }
         return sizes.finish().stream()
                 .map(size -> size.depth() + " '" + prefix(size) + "' " + size.keys() + " keys, newest "
-                        + size.newestRevision())
+                        + size.latestRevision())
                 .toList();
     }
 

@@ -134,7 +134,7 @@ public final class LockApi implements AgentApi.Locks {
     @Override
     public AlarmsView alarms() throws ApiException {
         try {
-            List<Alarm> alarms = etcd.ask(CALL_TIMEOUT, EtcdConnection::alarms);
+            List<Alarm> alarms = etcd.call(CALL_TIMEOUT, EtcdConnection::alarms);
             Optional<MemberList> memberList = members.get();
             return new AlarmsView(
                     alarms.stream().map(alarm -> toView(alarm, memberList)).toList());

@@ -227,7 +227,7 @@ public class BackupFiles {
             Files.setLastModifiedTime(
                     request.path(),
                     FileTime.from(made.at().minus(REHEARSE_EVERY).plus(REHEARSE_AFTER_FAILURE)));
-            KvHash hash = member.hashKv(made.revision(), member.status(CALL).timeToReadAll());
+            KvHash hash = member.hashKv(made.revision(), member.status(CALL).fullScanTimeout());
             if (Math.max(0, hash.compactRevision()) != compacted) {
                 throw new IOException("the member has compacted its history since the backup");
             }
@@ -331,11 +331,11 @@ public class BackupFiles {
      */
     private static KeyStore.Info verify(Path file) throws IOException, SnapshotException {
         try {
-            BoltCheck.Result check = KeyStore.read(file, KeyStore::check).value();
-            if (!check.sound()) {
-                throw new SnapshotException(check.damages().get(0).problem());
+            BoltCheck.CheckResult check = KeyStore.read(file, KeyStore::check).value();
+            if (!check.valid()) {
+                throw new SnapshotException(check.corruptions().get(0).problem());
             }
-            if (check.checksumFits().isEmpty()) {
+            if (check.checksumValid().isEmpty()) {
                 throw new SnapshotException("its checksum is missing");
             }
             return KeyStore.read(file, KeyStore::info).value();

@@ -132,7 +132,7 @@ public final class DiskSpaceReports implements AutoCloseable {
             OptionalLong reported = parse(entry.filter(found -> found.lease() == held.value()));
             if (free.isPresent()
                     && reported.isPresent()
-                    && isAccurate(reported.getAsLong(), free.getAsLong(), status.spaceToDefragment())) {
+                    && isAccurate(reported.getAsLong(), free.getAsLong(), status.defragmentSpaceBytes())) {
                 return;
             }
             if (entry.isPresent()) {

@@ -102,7 +102,7 @@ public record EtcdMetrics(
         List<String> failures = new ArrayList<>();
         for (URI place : places) {
             try {
-                EtcdHttp.Answer answer = http.get(place, "/metrics", WITHIN);
+                EtcdHttp.Response answer = http.get(place, "/metrics", WITHIN);
                 if (answer.status() != 200) {
                     throw new IOException("the answer has status " + answer.status());
                 }

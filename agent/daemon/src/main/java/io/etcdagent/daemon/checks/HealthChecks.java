@@ -8,8 +8,8 @@ import io.etcdagent.daemon.checks.EtcdMetrics.Histogram;
 import io.etcdagent.daemon.checks.NodeMeasurements.DiskSpace;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.TlsAdvice;
-import io.etcdagent.daemon.etcd.CertificateFacts;
 import io.etcdagent.daemon.etcd.CertificateFile;
+import io.etcdagent.daemon.etcd.CertificateInfo;
 import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberStatus;
 import io.etcdagent.protocol.FileSize;
@@ -287,7 +287,7 @@ public record HealthChecks(
         String next = "";
         List<String> soon = new ArrayList<>();
         for (CertificateFile file : files) {
-            for (CertificateFacts certificate : file.certificates()) {
+            for (CertificateInfo certificate : file.certificates()) {
                 double left = seconds(Duration.between(now, certificate.notAfter()));
                 String whose = file.certificates().size() > 1 ? ", that of " + certificate.subject() + "," : "";
                 String words =
@@ -303,7 +303,7 @@ public record HealthChecks(
             }
         }
         Optional<String> unread =
-                files.stream().flatMap(file -> file.failure().stream()).findFirst();
+                files.stream().flatMap(file -> file.readError().stream()).findFirst();
         if (soon.isEmpty() && unread.isPresent()) {
             throw new Unknown(unread.get());
         }
@@ -315,8 +315,7 @@ public record HealthChecks(
                 Check.CERTIFICATE_EXPIRY,
                 least,
                 files.stream()
-                        .anyMatch(file ->
-                                file.usableUntil().filter(lastDay::isAfter).isPresent()),
+                        .anyMatch(file -> file.expiry().filter(lastDay::isAfter).isPresent()),
                 soon.isEmpty() ? "Next of " + number + " certificates: " + next + "." : String.join("; ", soon) + ".",
                 "Renew it in place: etcd and the agent reload certificates and keys without a restart. "
                         + TlsAdvice.CA_ROTATION_STEPS);

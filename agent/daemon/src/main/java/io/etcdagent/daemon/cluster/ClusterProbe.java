@@ -231,7 +231,7 @@ public final class ClusterProbe {
     private Optional<ClusterView> refreshStatuses(ClusterView previous) throws InterruptedException {
         List<Callable<MemberStatus>> calls = previous.observations().stream()
                 .<Callable<MemberStatus>>map(observation -> () ->
-                        connections.to(observation.endpoint().orElseThrow()).status(CALL_TIMEOUT))
+                        connections.get(observation.endpoint().orElseThrow()).status(CALL_TIMEOUT))
                 .toList();
         List<Future<MemberStatus>> futures = executor.invokeAll(calls, PROBE_TIMEOUT.toNanos(), TimeUnit.NANOSECONDS);
         List<MemberObservation> refreshed = new ArrayList<>();
@@ -470,7 +470,7 @@ public final class ClusterProbe {
         Set<URI> misdirected = new HashSet<>();
         for (URI endpoint : target.endpoints()) {
             try {
-                EtcdConnection connection = connections.to(endpoint);
+                EtcdConnection connection = connections.get(endpoint);
                 MemberStatus status = connection.status(deadline.remainingAtMost(endpointTimeout));
                 Optional<String> unexpectedMember =
                         target.expectedId().flatMap(id -> describeUnexpectedMember(id, expectedCluster, status));
@@ -543,7 +543,7 @@ public final class ClusterProbe {
     private AlarmsResult readAlarms(List<MemberObservation> observations, boolean force, Deadline deadline) {
         boolean noAlarmsPossible = observations.stream()
                 .allMatch(observation -> observation.isHealthy()
-                        && observation.status().orElseThrow().excludesAlarms());
+                        && observation.status().orElseThrow().isKnownAlarmFree());
         if (noAlarmsPossible && !force) {
             return new AlarmsResult(List.of(), Optional.empty());
         }
@@ -556,7 +556,7 @@ public final class ClusterProbe {
             }
             try {
                 EtcdConnection connection =
-                        connections.to(observation.endpoint().orElseThrow());
+                        connections.get(observation.endpoint().orElseThrow());
                 return new AlarmsResult(connection.alarms(deadline.remainingAtMost(CALL_TIMEOUT)), Optional.empty());
             } catch (EtcdException e) {
                 failure = observation.member().label() + ": " + e.getMessage();

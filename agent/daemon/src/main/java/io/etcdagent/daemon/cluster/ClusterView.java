@@ -138,7 +138,7 @@ public record ClusterView(
 
         /** Whether the member works: it has joined and answers, and a voter also serves linearizable reads. */
         public boolean isHealthy() {
-            return member.started() && status.isPresent() && readFailure.isEmpty();
+            return member.isStarted() && status.isPresent() && readFailure.isEmpty();
         }
 
         /** Whether the member reports that it is the leader. */
@@ -437,7 +437,7 @@ public record ClusterView(
     /** Returns why the member is not {@link #isServing serving}, as a sentence that names it and has no final period. */
     public Optional<String> unavailableReason(Member member) {
         String label = member.label();
-        if (!member.started()) {
+        if (!member.isStarted()) {
             return Optional.of(label + " was added but has not joined yet");
         }
         MemberObservation observation = observation(member.id()).orElse(null);

@@ -233,7 +233,7 @@ public final class HealthReporter {
         if (view.rolledBack().containsKey(member.id())) {
             return MemberVerdict.ROLLED_BACK;
         }
-        if (!member.started()) {
+        if (!member.isStarted()) {
             return MemberVerdict.UNSTARTED;
         }
         if (observation.status().isEmpty()) {

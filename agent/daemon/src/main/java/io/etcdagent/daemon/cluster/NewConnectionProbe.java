@@ -1,7 +1,7 @@
 package io.etcdagent.daemon.cluster;
 
 import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
-import io.etcdagent.daemon.etcd.CurrentTls;
+import io.etcdagent.daemon.etcd.ClientTls;
 import io.etcdagent.daemon.etcd.EtcdConnections;
 import io.etcdagent.daemon.etcd.EtcdException;
 import io.etcdagent.daemon.etcd.EtcdHttp;
@@ -50,8 +50,8 @@ public final class NewConnectionProbe implements HealthMonitor.FollowUp {
             Set.of(TlsFailure.SERVER_EXPIRED, TlsFailure.SERVER_UNTRUSTED, TlsFailure.CLIENT_REJECTED);
 
     private final EtcdConnections connections;
-    private final Optional<CurrentTls> clientTls;
-    private final Optional<CurrentTls> peerTls;
+    private final Optional<ClientTls> clientTls;
+    private final Optional<ClientTls> peerTls;
     private final ExecutorService executor;
     private final Time time;
 
@@ -68,8 +68,8 @@ public final class NewConnectionProbe implements HealthMonitor.FollowUp {
      */
     public NewConnectionProbe(
             EtcdConnections connections,
-            Optional<CurrentTls> clientTls,
-            Optional<CurrentTls> peerTls,
+            Optional<ClientTls> clientTls,
+            Optional<ClientTls> peerTls,
             ExecutorService executor,
             Time time) {
         this.connections = connections;
@@ -81,7 +81,7 @@ public final class NewConnectionProbe implements HealthMonitor.FollowUp {
 
     @Override
     public ClusterView apply(ClusterView cluster, boolean onDemand) throws InterruptedException {
-        long generation = peerTls.map(CurrentTls::generation).orElse(0L);
+        long generation = peerTls.map(ClientTls::generation).orElse(0L);
         if (generation != peerGeneration) {
             // A restart often follows new files at once.
             peerGeneration = generation;
@@ -174,9 +174,9 @@ public final class NewConnectionProbe implements HealthMonitor.FollowUp {
                         .map(tlsFailure -> refine(tlsFailure, clientTls)));
     }
 
-    private static TlsFailure refine(TlsFailure failure, Optional<CurrentTls> tls) {
+    private static TlsFailure refine(TlsFailure failure, Optional<ClientTls> tls) {
         return failure == TlsFailure.CLIENT_REJECTED
-                        && tls.filter(CurrentTls::trustsOwnCertificate).isPresent()
+                        && tls.filter(ClientTls::isClientCertificateTrusted).isPresent()
                 ? TlsFailure.STALE_CA
                 : failure;
     }

@@ -138,8 +138,8 @@ public final class OtherClusters implements AutoCloseable {
                     .filter(url -> disagrees
                             || (observation.status().isEmpty()
                                     && connections
-                                            .to(url)
-                                            .knownClusterId()
+                                            .get(url)
+                                            .cachedClusterId()
                                             .filter(id -> !clusterId.equals(Optional.of(id)))
                                             .isPresent()))
                     .ifPresent(urls::add);
@@ -155,7 +155,7 @@ public final class OtherClusters implements AutoCloseable {
         List<OtherCluster> others = new ArrayList<>();
         for (URI url : urls) {
             try {
-                MemberList list = connections.to(url).members(CALL_TIMEOUT);
+                MemberList list = connections.get(url).members(CALL_TIMEOUT);
                 if (list.equals(currentList)) {
                     if (!view.isListStale() && !isEndpoint(view, url)) {
                         aliases.put(url, time.after(ALIAS_MAX_AGE));
@@ -183,7 +183,7 @@ public final class OtherClusters implements AutoCloseable {
     }
 
     private MemberList confirmedList(URI url) throws EtcdException {
-        EtcdConnection member = connections.to(url);
+        EtcdConnection member = connections.get(url);
         member.linearizableRead(CALL_TIMEOUT);
         return member.members(CALL_TIMEOUT);
     }
@@ -341,7 +341,7 @@ public final class OtherClusters implements AutoCloseable {
                 .flatMap(MemberObservation::endpoint);
         try {
             if (endpoint.isPresent()) {
-                alarms = connections.to(endpoint.get()).alarms(CALL_TIMEOUT);
+                alarms = connections.get(endpoint.get()).alarms(CALL_TIMEOUT);
                 alarmsFailure = Optional.empty();
             }
         } catch (EtcdException e) {
@@ -362,7 +362,7 @@ public final class OtherClusters implements AutoCloseable {
         String failure = "it has no client URL at which it responds";
         for (URI url : member.clientUrls()) {
             try {
-                EtcdConnection connection = connections.to(url);
+                EtcdConnection connection = connections.get(url);
                 MemberStatus status = connection.status(CALL_TIMEOUT);
                 if (status.memberId().equals(member.id()) && status.clusterId().equals(clusterId)) {
                     if (!status.learner()) {

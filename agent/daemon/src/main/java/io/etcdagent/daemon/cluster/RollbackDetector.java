@@ -416,7 +416,7 @@ public final class RollbackDetector implements AutoCloseable {
         }
         try {
             return connections
-                    .to(successor.endpoint())
+                    .get(successor.endpoint())
                     .get(acceptanceKey(), CALL_TIMEOUT)
                     .flatMap(RollbackDetector::parseAcceptance)
                     .filter(accepted -> accepted.clusterId()
@@ -697,7 +697,7 @@ public final class RollbackDetector implements AutoCloseable {
     /** Where a member is after a linearizable read. By then it has everything that was ever committed. */
     private Optional<Loss> readPosition(Member member, ClusterView view) {
         try {
-            EtcdConnection connection = connections.to(view.observation(member.id())
+            EtcdConnection connection = connections.get(view.observation(member.id())
                     .flatMap(MemberObservation::endpoint)
                     .orElseThrow());
             connection.linearizableRead(CALL_TIMEOUT);

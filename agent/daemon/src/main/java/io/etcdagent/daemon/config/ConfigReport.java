@@ -6,9 +6,9 @@ import io.etcdagent.daemon.discovery.EtcdDiscovery;
 import io.etcdagent.daemon.discovery.EtcdSettings;
 import io.etcdagent.daemon.discovery.LocalMember;
 import io.etcdagent.daemon.discovery.SourcedValue;
-import io.etcdagent.daemon.etcd.CertificateFacts;
 import io.etcdagent.daemon.etcd.CertificateFile;
-import io.etcdagent.daemon.etcd.CurrentTls;
+import io.etcdagent.daemon.etcd.CertificateInfo;
+import io.etcdagent.daemon.etcd.ClientTls;
 import io.etcdagent.daemon.etcd.EtcdLogin;
 import io.etcdagent.daemon.etcd.TlsFiles;
 import io.etcdagent.daemon.http.TlsListener;
@@ -104,7 +104,7 @@ public record ConfigReport(
         config.tls().map(TlsFiles::ca).ifPresent(ca -> {
             problems.addAll(ConfigWarnings.checkAuthorities(CertificateFile.read(ca), now));
             served.map(CertificateFile::file)
-                    .filter(certificate -> !CertificateFacts.signed(certificate, ca))
+                    .filter(certificate -> !CertificateInfo.isSignedBy(certificate, ca))
                     .ifPresent(certificate -> problems.add(ConfigProblem.blocking(
                             "etcd's certificate " + certificate + " is not signed by a CA in " + ca
                                     + ", which the agent verifies it with",
@@ -152,7 +152,7 @@ public record ConfigReport(
         Stream<ConfigProblem> unusable = config.stream()
                 .flatMap(found -> Stream.of(
                         found.tls().flatMap(ConfigReport::unusable),
-                        found.login().flatMap(EtcdLogin::fault).map(fault -> ConfigProblem.blocking(fault, "")),
+                        found.login().flatMap(EtcdLogin::error).map(fault -> ConfigProblem.blocking(fault, "")),
                         found.remote()
                                 .flatMap(listener -> listener.files().validate())
                                 .map(fault -> ConfigProblem.blocking(
@@ -173,7 +173,7 @@ public record ConfigReport(
 
     private static Optional<ConfigProblem> unusable(TlsFiles files) {
         try {
-            CurrentTls.contextOf(files);
+            ClientTls.createContext(files);
             return Optional.empty();
         } catch (TlsFilesException e) {
             return Optional.of(ConfigProblem.blocking(String.valueOf(e.getMessage()), ""));

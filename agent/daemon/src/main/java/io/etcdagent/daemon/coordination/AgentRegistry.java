@@ -112,7 +112,7 @@ public final class AgentRegistry implements AutoCloseable {
     private void register(AgentView entry) {
         try {
             if (lease.isEmpty() || !renewLease(lease.get())) {
-                lease = Optional.of(etcd.ask(callTimeout, (member, timeout) -> member.grantLease(LEASE_TTL, timeout)));
+                lease = Optional.of(etcd.call(callTimeout, (member, timeout) -> member.grantLease(LEASE_TTL, timeout)));
             }
             LeaseId leaseId = lease.get();
             String key = keys.agent(MemberId.parse(entry.memberId()));
@@ -136,7 +136,7 @@ public final class AgentRegistry implements AutoCloseable {
 
     private boolean renewLease(LeaseId leaseId) throws EtcdException {
         try {
-            etcd.ask(callTimeout, (member, timeout) -> member.keepAlive(leaseId, timeout));
+            etcd.call(callTimeout, (member, timeout) -> member.keepAlive(leaseId, timeout));
             return true;
         } catch (EtcdException e) {
             if (e.kind() == EtcdException.Kind.NOT_FOUND) {
@@ -161,7 +161,7 @@ public final class AgentRegistry implements AutoCloseable {
         lease = Optional.empty();
         registeredMemberId = Optional.empty();
         try {
-            etcd.ask(callTimeout, (member, timeout) -> {
+            etcd.call(callTimeout, (member, timeout) -> {
                 member.revokeLease(leaseId, timeout);
                 return leaseId;
             });

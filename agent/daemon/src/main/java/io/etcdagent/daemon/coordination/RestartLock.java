@@ -178,7 +178,7 @@ public final class RestartLock {
         long requestedNanos = time.nanos();
         LeaseId lease = CoordinationException.call(
                 "no lease could be granted for the restart lock",
-                () -> etcd.ask(callTimeout, (member, timeout) -> member.grantLease(leaseTtl, timeout)));
+                () -> etcd.call(callTimeout, (member, timeout) -> member.grantLease(leaseTtl, timeout)));
         try {
             return new Claim(createKey(claimant, lease), requestedNanos);
         } catch (CoordinationException e) {
@@ -206,7 +206,7 @@ public final class RestartLock {
      */
     private void revoke(LeaseId lease) {
         try {
-            etcd.ask(callTimeout, (member, timeout) -> {
+            etcd.call(callTimeout, (member, timeout) -> {
                 member.revokeLease(lease, timeout);
                 return lease;
             });
@@ -280,7 +280,7 @@ public final class RestartLock {
             long sentNanos = time.nanos();
             try {
                 Duration grantedTtl =
-                        etcd.ask(KEEP_ALIVE_TIMEOUT, (member, timeout) -> member.keepAlive(lockKey.lease(), timeout));
+                        etcd.call(KEEP_ALIVE_TIMEOUT, (member, timeout) -> member.keepAlive(lockKey.lease(), timeout));
                 validUntilNanos = Math.max(validUntilNanos, sentNanos + validityNanos(grantedTtl));
                 return true;
             } catch (EtcdException e) {

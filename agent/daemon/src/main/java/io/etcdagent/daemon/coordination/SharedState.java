@@ -199,18 +199,18 @@ public final class SharedState extends EtcdFailover implements AutoCloseable {
         EtcdConnection member = members.get(Math.floorMod(nextMemberIndex++, members.size()));
         watch = Optional.of(member.watch(prefix, new EtcdConnection.WatchListener() {
             @Override
-            public void started() {
+            public void onStart() {
                 watchState = WatchState.ESTABLISHED;
                 invalidate(cacheKey -> true);
             }
 
             @Override
-            public void changed(List<String> keys) {
+            public void onChange(List<String> keys) {
                 invalidate(cacheKey -> keys.stream().anyMatch(key -> key.startsWith(cacheKey)));
             }
 
             @Override
-            public void ended(EtcdException reason) {
+            public void onError(EtcdException reason) {
                 watchState = WatchState.DISCONNECTED;
                 invalidate(cacheKey -> true);
             }

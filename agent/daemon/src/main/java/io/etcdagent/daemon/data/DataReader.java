@@ -1,16 +1,16 @@
 package io.etcdagent.daemon.data;
 
-import io.etcdagent.daemon.etcd.ChangePage;
 import io.etcdagent.daemon.etcd.EtcdConnection;
-import io.etcdagent.daemon.etcd.EtcdConnection.Changes;
-import io.etcdagent.daemon.etcd.EtcdConnection.LeaseFacts;
+import io.etcdagent.daemon.etcd.EtcdConnection.LeaseInfo;
 import io.etcdagent.daemon.etcd.EtcdConnection.PageRequest;
 import io.etcdagent.daemon.etcd.EtcdConnection.SnapshotReceiver;
+import io.etcdagent.daemon.etcd.EtcdConnection.WatchStream;
 import io.etcdagent.daemon.etcd.EtcdException;
 import io.etcdagent.daemon.etcd.EtcdFailover;
 import io.etcdagent.daemon.etcd.KeyPage;
 import io.etcdagent.daemon.etcd.LeaseId;
 import io.etcdagent.daemon.etcd.MemberStatus;
+import io.etcdagent.daemon.etcd.WatchBatch;
 import io.etcdagent.daemon.time.Deadline;
 import io.etcdagent.datadir.PrefixSizes;
 import io.etcdagent.datadir.backend.SnapshotChecksum;
@@ -203,7 +203,7 @@ public final class DataReader {
                         table.depth(),
                         table.keys(),
                         table.bytes(),
-                        table.newestRevision(),
+                        table.latestRevision(),
                         table.folded() == 0 ? null : table.folded())));
             }
             return tables.size();
@@ -213,11 +213,11 @@ public final class DataReader {
     void watch(WatchQuery query, Output output)
             throws EtcdException, ClientDisconnectedException, TooManyReadsException {
         runWithPermit(watchPermits, () -> {
-            try (Changes changes = members.ask(
+            try (WatchStream changes = members.call(
                     FIRST_PAGE_TIMEOUT,
                     (member, timeout) -> member.changes(query.prefix(), query.revision(), timeout))) {
                 output.onDisconnect(changes::close);
-                Changes.Begun created = changes.begun();
+                WatchStream.WatchHeader created = changes.header();
                 JsonLinesWriter lines = new JsonLinesWriter(output);
                 lines.writeHeader(new InspectHeader(
                         created.cluster().hex(), created.member().hex(), created.revision(), false));
@@ -232,7 +232,7 @@ public final class DataReader {
      * Writes one page of changes. This is a method of its own so that the page can be freed while {@code watch} waits
      * for the next one.
      */
-    private static void write(ChangePage changes, int valueBytes, JsonLinesWriter lines)
+    private static void write(WatchBatch changes, int valueBytes, JsonLinesWriter lines)
             throws ClientDisconnectedException {
         while (changes.next()) {
             lines.writeEvent(changes, valueBytes);
@@ -242,7 +242,7 @@ public final class DataReader {
 
     void leases(boolean stale, Output output) throws EtcdException, ClientDisconnectedException, TooManyReadsException {
         runWithPermit(readPermits, () -> {
-            EtcdConnection member = members.ask(FIRST_PAGE_TIMEOUT, (candidate, timeout) -> {
+            EtcdConnection member = members.call(FIRST_PAGE_TIMEOUT, (candidate, timeout) -> {
                 if (!stale) {
                     candidate.linearizableRead(timeout);
                 }
@@ -275,8 +275,8 @@ public final class DataReader {
         });
     }
 
-    private static void write(LeaseFacts lease, JsonLinesWriter lines) throws ClientDisconnectedException {
-        if (lease.keysKnown()) {
+    private static void write(LeaseInfo lease, JsonLinesWriter lines) throws ClientDisconnectedException {
+        if (lease.keysIncluded()) {
             lines.writeLease(lease);
         } else {
             lines.writeLine(InspectLine.of(new LeaseView(
@@ -289,11 +289,11 @@ public final class DataReader {
     }
 
     public UsersView users() throws EtcdException {
-        return members.ask(FIRST_PAGE_TIMEOUT, EtcdConnection::users);
+        return members.call(FIRST_PAGE_TIMEOUT, EtcdConnection::users);
     }
 
     public RolesView roles() throws EtcdException {
-        return members.ask(FIRST_PAGE_TIMEOUT, EtcdConnection::roles);
+        return members.call(FIRST_PAGE_TIMEOUT, EtcdConnection::roles);
     }
 
     void snapshot(String member, Output output)
@@ -320,7 +320,7 @@ public final class DataReader {
         }
 
         @Override
-        public void take(ByteBuffer bytes, long remaining) throws ClientDisconnectedException {
+        public void accept(ByteBuffer bytes, long remaining) throws ClientDisconnectedException {
             if (!lengthSent) {
                 // etcd does not include the checksum in the remaining bytes.
                 output.setContentLength(bytes.remaining() + remaining + SnapshotChecksum.BYTES);
@@ -351,7 +351,7 @@ public final class DataReader {
 
     private static PageRequest prefixRange(byte[] prefix, long revision, boolean stale, boolean keysOnly) {
         byte[] from = prefix.length == 0 ? PagePlanner.ZERO : prefix;
-        return new PageRequest(from, KeyPage.endOf(prefix), 0, revision, stale, keysOnly);
+        return new PageRequest(from, KeyPage.prefixEnd(prefix), 0, revision, stale, keysOnly);
     }
 
     /** Writes the answer from the keys of a scan. */
@@ -366,7 +366,7 @@ public final class DataReader {
         runWithPermit(readPermits, () -> {
             JsonLinesWriter lines = new JsonLinesWriter(output);
             try {
-                KeyScanner scanner = members.ask(
+                KeyScanner scanner = members.call(
                         FIRST_PAGE_TIMEOUT,
                         (member, timeout) -> KeyScanner.open(member, range, sizes, output, timeout));
                 lines.writeHeader(scanner.header());
@@ -384,7 +384,8 @@ public final class DataReader {
      * it when it cancels a watch that starts before it.
      */
     private EtcdException withOldestRevision(EtcdException compacted, byte[] prefix) {
-        try (Changes changes = members.ask(CALL_TIMEOUT, (member, timeout) -> member.changes(prefix, 1, timeout))) {
+        try (WatchStream changes =
+                members.call(CALL_TIMEOUT, (member, timeout) -> member.changes(prefix, 1, timeout))) {
             changes.next(Deadline.after(CALL_TIMEOUT, System::nanoTime));
             return compacted;
         } catch (EtcdException e) {

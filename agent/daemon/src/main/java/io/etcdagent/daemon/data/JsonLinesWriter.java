@@ -2,10 +2,10 @@ package io.etcdagent.daemon.data;
 
 import com.google.protobuf.ByteString;
 import com.google.protobuf.UnsafeByteOperations;
-import io.etcdagent.daemon.etcd.ChangePage;
-import io.etcdagent.daemon.etcd.EtcdConnection.LeaseFacts;
+import io.etcdagent.daemon.etcd.EtcdConnection.LeaseInfo;
 import io.etcdagent.daemon.etcd.KeyEntry;
 import io.etcdagent.daemon.etcd.LeaseId;
+import io.etcdagent.daemon.etcd.WatchBatch;
 import io.etcdagent.protocol.InspectLine;
 import io.etcdagent.protocol.InspectLine.EventKind;
 import io.etcdagent.protocol.InspectLine.InspectHeader;
@@ -72,16 +72,16 @@ final class JsonLinesWriter {
     }
 
     /** Writes the current change of a page. */
-    void writeEvent(ChangePage changes, int valueBytes) throws ClientDisconnectedException {
-        EventKind kind = changes.deleted() ? EventKind.DELETE : EventKind.PUT;
+    void writeEvent(WatchBatch changes, int valueBytes) throws ClientDisconnectedException {
+        EventKind kind = changes.isDelete() ? EventKind.DELETE : EventKind.PUT;
         writeAscii("{\"event\":{\"kind\":\"" + kind.wireName() + "\",\"key\":");
-        writeKeyView(changes.key(), !changes.deleted(), valueBytes);
+        writeKeyView(changes.key(), !changes.isDelete(), valueBytes);
         writeAscii("}}");
         endLine();
     }
 
     /** Writes a lease whose keys are known. */
-    void writeLease(LeaseFacts lease) throws ClientDisconnectedException {
+    void writeLease(LeaseInfo lease) throws ClientDisconnectedException {
         writeAscii("{\"lease\":{\"id\":\"" + lease.id().hex() + "\",\"grantedSeconds\":"
                 + lease.granted().toSeconds() + ",\"remainingSeconds\":"
                 + lease.remaining().toSeconds() + ",\"keys\":[");

@@ -67,7 +67,7 @@ final class KeyScanner {
             EtcdConnection member, PageRequest range, PagePlanner.PageSizes sizes, Output output, Duration timeout)
             throws EtcdException {
         KeyScanner scanner = new KeyScanner(member, range, sizes, output);
-        Page first = scanner.read(range.revision(), range.anyState(), timeout);
+        Page first = scanner.read(range.revision(), range.serializable(), timeout);
         scanner.page = Optional.of(first);
         scanner.revision = range.revision() == 0 ? first.keys().revision() : range.revision();
         return scanner;
@@ -76,7 +76,7 @@ final class KeyScanner {
     /** The member that answers, and the revision. */
     InspectHeader header() {
         KeyPage first = page.orElseThrow().keys();
-        return new InspectHeader(first.cluster().hex(), first.member().hex(), revision, range.anyState());
+        return new InspectHeader(first.cluster().hex(), first.member().hex(), revision, range.serializable());
     }
 
     /**
@@ -156,7 +156,7 @@ final class KeyScanner {
                         hasKeys ? nextPage.firstKey() : NO_KEY,
                         hasKeys ? nextPage.lastKey() : NO_KEY,
                         nextPage.length(),
-                        nextPage.more(),
+                        nextPage.hasMore(),
                         nextPage.count());
                 return new Page(nextPage, hasValues);
             }

@@ -74,7 +74,7 @@ final class PagePlanner {
         if (depth == 0) {
             return end;
         }
-        byte[] block = KeyPage.endOf(Arrays.copyOf(from, depth));
+        byte[] block = KeyPage.prefixEnd(Arrays.copyOf(from, depth));
         boolean blockEndsFirst = !isUnbounded(block) && (isUnbounded(end) || Arrays.compareUnsigned(block, end) < 0);
         return blockEndsFirst ? block : end;
     }

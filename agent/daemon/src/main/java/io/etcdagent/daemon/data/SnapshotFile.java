@@ -123,10 +123,10 @@ public final class SnapshotFile {
         try (BoltFile database = BoltFile.open(file)) {
             long pages = database.meta().highWater();
             int pageSize = database.meta().pageSize();
-            if (database.metas().size() < 2 || bytes % pageSize != 0 || pages > bytes / pageSize) {
+            if (database.validMetas().size() < 2 || bytes % pageSize != 0 || pages > bytes / pageSize) {
                 throw new SnapshotException("it has " + bytes + " bytes, its meta page lists " + pages
                         + " pages of " + pageSize + " bytes, and "
-                        + database.metas().size()
+                        + database.validMetas().size()
                         + " of its 2 meta pages are valid");
             }
         } catch (CorruptionException e) {
@@ -149,7 +149,7 @@ public final class SnapshotFile {
         }
 
         @Override
-        public void take(ByteBuffer chunk, long remaining) throws IOException {
+        public void accept(ByteBuffer chunk, long remaining) throws IOException {
             int length = chunk.remaining();
             if (receivedBytes == 0) {
                 databaseBytes = length + remaining;
@@ -191,7 +191,7 @@ public final class SnapshotFile {
             if (mismatch.isPresent()) {
                 throw new SnapshotException(mismatch.get());
             }
-            return checksum.ofWhole();
+            return checksum.snapshotSha256();
         }
     }
 }

@@ -9,8 +9,8 @@ import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.etcd.MemberStatus;
-import io.etcdagent.datadir.wal.WalDamage;
-import io.etcdagent.datadir.wal.WalDamage.Kind;
+import io.etcdagent.datadir.wal.WalCorruption;
+import io.etcdagent.datadir.wal.WalCorruption.Kind;
 import io.etcdagent.datadir.wal.WalSummary;
 import java.nio.file.Path;
 import java.util.Comparator;
@@ -98,7 +98,7 @@ record DiskEvidence(
     private boolean hasData() {
         // A member that is started without its data leaves an empty log behind.
         boolean emptyWal = snapshotIndex.isEmpty()
-                && wal.filter(summary -> summary.possible() && summary.startsUpTo() == 0)
+                && wal.filter(summary -> summary.startable() && summary.lastIndexAtStart() == 0)
                         .isPresent();
         return segments > 0
                 && !emptyWal
@@ -112,7 +112,7 @@ record DiskEvidence(
                 disk -> !disk.hasData()
                         || (disk.snapshotIndex.isEmpty()
                                 && disk.wal
-                                        .filter(summary -> summary.startsUpTo() != 0)
+                                        .filter(summary -> summary.lastIndexAtStart() != 0)
                                         .isEmpty()));
     }
 
@@ -149,11 +149,11 @@ record DiskEvidence(
         return findWalCorruption(
                 evidence,
                 "is damaged",
-                List.of(Kind.CUT_OFF, Kind.CHECKSUM, Kind.MALFORMED, Kind.CHAIN, Kind.METADATA));
+                List.of(Kind.TRUNCATED, Kind.CHECKSUM, Kind.MALFORMED, Kind.CHAIN, Kind.METADATA));
     }
 
     static ConditionResult walIncomplete(Evidence evidence) {
-        return findWalCorruption(evidence, "is incomplete", List.of(Kind.SEGMENT_MISSING, Kind.NO_START));
+        return findWalCorruption(evidence, "is incomplete", List.of(Kind.SEGMENT_MISSING, Kind.MISSING_START));
     }
 
     static ConditionResult walInconsistent(Evidence evidence) {
@@ -166,9 +166,9 @@ record DiskEvidence(
     private static ConditionResult findWalCorruption(Evidence evidence, String description, List<Kind> kinds) {
         return proveFromWal(
                 evidence,
-                summary -> summary.damage().stream()
-                        .filter(corruption ->
-                                corruption.etcd() == WalDamage.Etcd.REFUSES && kinds.contains(corruption.kind()))
+                summary -> summary.corruptions().stream()
+                        .filter(corruption -> corruption.etcdAction() == WalCorruption.EtcdAction.REFUSE
+                                && kinds.contains(corruption.kind()))
                         .findFirst()
                         .map(corruption -> "Its log on the disk " + description + ": " + corruption + "."));
     }
@@ -235,8 +235,8 @@ record DiskEvidence(
 
     /** Only for a log that etcd would accept as it is. The end of a damaged log is not its real end. */
     private static boolean endsBefore(WalSummary summary, Mark mark) {
-        return summary.possible()
-                && new Mark(summary.startsUpToTerm(), summary.startsUpTo(), "").isMissingEntriesOf(mark);
+        return summary.startable()
+                && new Mark(summary.lastTermAtStart(), summary.lastIndexAtStart(), "").isMissingEntriesOf(mark);
     }
 
     /**
@@ -282,8 +282,8 @@ record DiskEvidence(
     }
 
     private static String describeEnd(WalSummary summary) {
-        return "Its log on the disk ends with entry " + formatUnsigned(summary.startsUpTo()) + " of term "
-                + formatUnsigned(summary.startsUpToTerm());
+        return "Its log on the disk ends with entry " + formatUnsigned(summary.lastIndexAtStart()) + " of term "
+                + formatUnsigned(summary.lastTermAtStart());
     }
 
     private static long commitIndex(MemberObservation observation) {

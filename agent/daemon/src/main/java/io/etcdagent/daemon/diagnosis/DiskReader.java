@@ -127,7 +127,7 @@ public final class DiskReader {
     private Optional<String> checkDatabase(Path file) {
         Deadline deadline = Deadline.after(READ_TIMEOUT, nanoClock);
         try {
-            BoltCheck.Result result = KeyStore.read(
+            BoltCheck.CheckResult result = KeyStore.read(
                             file,
                             store -> store.check(() -> {
                                 if (deadline.isExpired()) {
@@ -135,7 +135,7 @@ public final class DiskReader {
                                 }
                             }))
                     .value();
-            return result.damages().stream().findFirst().map(Object::toString);
+            return result.corruptions().stream().findFirst().map(Object::toString);
         } catch (CorruptionException e) {
             return Optional.of(e.corruption().toString());
         } catch (IOException | UncheckedIOException e) {
@@ -162,7 +162,7 @@ public final class DiskReader {
             throw new IOException("it changed while it was read; try again: etcd-agentctl diagnose");
         }
         Path latestSegment = memberFiles.wal().resolve(segments.get(segments.size() - 1));
-        if (!locks.free(latestSegment)) {
+        if (!locks.isUnlocked(latestSegment)) {
             throw new IOException("another process may be using it (see: fuser -v " + latestSegment
                     + "); try again: etcd-agentctl diagnose");
         }

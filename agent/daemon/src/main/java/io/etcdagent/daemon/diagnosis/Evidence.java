@@ -235,7 +235,7 @@ record Evidence(
 
     ConditionResult unstartedMember() {
         return anyMember(
-                member -> member.started()
+                member -> member.isStarted()
                         ? Optional.empty()
                         : Optional.of("Member " + member.id().hex() + " at " + member.peerUrls()
                                 + " was added and has never joined"),
@@ -269,7 +269,7 @@ record Evidence(
         if (localId().isEmpty()) {
             return ConditionResult.unknown("This agent has never seen the member.");
         }
-        return findMemberAtLocalPeerUrl().filter(member -> !member.started()).isPresent()
+        return findMemberAtLocalPeerUrl().filter(member -> !member.isStarted()).isPresent()
                 ? ConditionResult.unmet("This node was added to the cluster and has not joined yet.")
                 : ConditionResult.met(localLabel() + " has been a member of this cluster.");
     }

@@ -124,7 +124,7 @@ final class NextSteps {
             return steps;
         }
         others.stream()
-                .filter(member -> member.learner() || !member.started())
+                .filter(member -> member.learner() || !member.isStarted())
                 .filter(member -> !evidence.hasLocalPeerUrl(member))
                 .forEach(member -> steps.add(resolveJoining(cluster, member)));
         if (Evidence.alarm("CORRUPT").evaluate(evidence).met()) {
@@ -159,7 +159,7 @@ final class NextSteps {
 
     static List<String> resolveUnstarted(Evidence evidence) {
         return evidence.members().stream()
-                .filter(member -> !member.started())
+                .filter(member -> !member.isStarted())
                 .map(member -> evidence.hasLocalPeerUrl(member)
                         ? "Let this node join as member " + member.id().hex() + ": " + RECOVER + " --dry-run"
                         : "Start etcd at " + member.peerUrls() + ", or remove the member: {etcdctl} member remove "

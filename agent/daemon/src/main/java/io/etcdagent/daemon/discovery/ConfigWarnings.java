@@ -1,7 +1,7 @@
 package io.etcdagent.daemon.discovery;
 
-import io.etcdagent.daemon.etcd.CertificateFacts;
 import io.etcdagent.daemon.etcd.CertificateFile;
+import io.etcdagent.daemon.etcd.CertificateInfo;
 import io.etcdagent.daemon.etcd.UrlHost;
 import java.net.URI;
 import java.time.Instant;
@@ -144,7 +144,7 @@ public final class ConfigWarnings {
         List<ConfigProblem> problems = new ArrayList<>(checkValidity(certificate, now));
         certificate
                 .first()
-                .filter(info -> endpoint.getScheme().equals("https") && !info.covers(UrlHost.of(endpoint)))
+                .filter(info -> endpoint.getScheme().equals("https") && !info.matchesHost(UrlHost.of(endpoint)))
                 .ifPresent(info -> problems.add(ConfigProblem.blocking(
                         "etcd's certificate " + certificate.file() + " is not valid for "
                                 + UrlHost.of(endpoint) + ", where the agent connects, but for "
@@ -207,7 +207,7 @@ public final class ConfigWarnings {
      * cannot be read is reported where it is loaded.
      */
     public static List<ConfigProblem> checkAuthorities(CertificateFile file, Instant now) {
-        List<CertificateFacts> authorities = file.certificates();
+        List<CertificateInfo> authorities = file.certificates();
         boolean usable = authorities.stream()
                 .anyMatch(authority -> !now.isBefore(authority.notBefore()) && !now.isAfter(authority.notAfter()));
         return usable || authorities.isEmpty()

@@ -1,7 +1,7 @@
 package io.etcdagent.daemon.discovery;
 
-import io.etcdagent.daemon.etcd.CertificateFacts;
 import io.etcdagent.daemon.etcd.CertificateFile;
+import io.etcdagent.daemon.etcd.CertificateInfo;
 import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.TlsFiles;
 import io.etcdagent.daemon.etcd.UrlHost;
@@ -76,7 +76,7 @@ public record LocalMember(
      * advertised URL. The last is a last resort, because it may lead to a load balancer and so to another member. The
      * first URL for which the member's certificate is valid wins, or simply the first one if it is valid for none.
      */
-    private static Optional<SourcedValue<URI>> endpoint(EtcdSettings settings, Optional<CertificateFacts> certificate) {
+    private static Optional<SourcedValue<URI>> endpoint(EtcdSettings settings, Optional<CertificateInfo> certificate) {
         SourcedValue<List<URI>> listenUrls = settings.urls("listen-client-urls");
         SourcedValue<List<URI>> advertised = settings.urls("advertise-client-urls");
         List<SourcedValue<URI>> candidates = Stream.of(
@@ -89,7 +89,7 @@ public record LocalMember(
         return candidates.stream()
                 .filter(url -> url.value().getScheme().equals("http")
                         || certificate
-                                .map(info -> info.covers(UrlHost.of(url.value())))
+                                .map(info -> info.matchesHost(UrlHost.of(url.value())))
                                 .orElse(true))
                 .findFirst()
                 .or(() -> candidates.stream().findFirst());
@@ -142,7 +142,7 @@ public record LocalMember(
                 .filter(pair -> Optional.ofNullable(
                                 certificates.get(pair.certificate().value()))
                         .flatMap(CertificateFile::first)
-                        .map(CertificateFacts::clientAuthentication)
+                        .map(CertificateInfo::clientAuthentication)
                         .orElse(true))
                 .findFirst()
                 .or(() -> pairs.stream().findFirst());

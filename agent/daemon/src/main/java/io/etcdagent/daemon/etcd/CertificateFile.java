@@ -12,27 +12,27 @@ import java.util.Optional;
  * intermediates.
  *
  * @param certificates in file order; empty if the file cannot be read
- * @param failure why the file cannot be read, for operators
+ * @param readError why the file cannot be read, for operators
  */
-public record CertificateFile(Path file, List<CertificateFacts> certificates, Optional<String> failure) {
+public record CertificateFile(Path file, List<CertificateInfo> certificates, Optional<String> readError) {
 
     public static CertificateFile read(Path file) {
         try {
-            return new CertificateFile(file, CertificateFacts.read(file), Optional.empty());
+            return new CertificateFile(file, CertificateInfo.read(file), Optional.empty());
         } catch (TlsFilesException e) {
             return new CertificateFile(file, List.of(), Optional.of(String.valueOf(e.getMessage())));
         }
     }
 
     /** The certificate that is presented to others, or the first CA; empty if the file cannot be read. */
-    public Optional<CertificateFacts> first() {
+    public Optional<CertificateInfo> first() {
         return certificates.stream().findFirst();
     }
 
     /** When the file becomes useless: when its certificate expires or, for CAs, when the last of them does. */
-    public Optional<Instant> usableUntil() {
-        return first().filter(CertificateFacts::anchor).isPresent()
-                ? certificates.stream().map(CertificateFacts::notAfter).max(Comparator.naturalOrder())
-                : first().map(CertificateFacts::notAfter);
+    public Optional<Instant> expiry() {
+        return first().filter(CertificateInfo::trustAnchor).isPresent()
+                ? certificates.stream().map(CertificateInfo::notAfter).max(Comparator.naturalOrder())
+                : first().map(CertificateInfo::notAfter);
     }
 }

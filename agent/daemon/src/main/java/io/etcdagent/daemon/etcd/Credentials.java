@@ -16,14 +16,14 @@ import java.util.Optional;
  */
 public record Credentials(Optional<EtcdLogin> login, Optional<Path> certificate, String prefix) {
 
-    private static final String USUAL_USER = "etcd-agent";
+    private static final String DEFAULT_USER = "etcd-agent";
 
     /** The permission that a call needs if etcd has authentication. */
     enum Needs {
         /** For the agent's own keys. */
-        KEYS,
+        AGENT_KEYS,
         /** For the keys that somebody asked to see. */
-        DATA,
+        USER_DATA,
         /**
          * etcd's root role. Defragmenting needs it in all versions, moving leadership since 3.4.42 and 3.5.28, and the
          * status since 3.4.42 and in 3.5.28 to 3.5.31. Since those versions the member list and alarms need a user,
@@ -31,35 +31,35 @@ public record Credentials(Optional<EtcdLogin> login, Optional<Path> certificate,
          */
         ROOT;
 
-        static Needs ofService(String grpcService) {
+        static Needs forService(String grpcService) {
             return grpcService.endsWith("Maintenance")
                             || grpcService.endsWith("Cluster")
                             || grpcService.endsWith("Auth")
                     ? ROOT
-                    : KEYS;
+                    : AGENT_KEYS;
         }
     }
 
     /**
      * What to do about a refusal, as a sentence of its own.
      *
-     * @param said etcd's error message
+     * @param errorText etcd's error message
      */
-    String remedy(Needs needs, String said) {
-        if (said.contains("authentication failed") && login.isPresent()) {
+    String remedy(Needs permission, String errorText) {
+        if (errorText.contains("authentication failed") && login.isPresent()) {
             String user = login.get().user();
             return "The password in " + login.get().passwordFile() + " is wrong for etcd's user " + user
                     + ": correct it, or set it with: etcdctl user passwd " + user;
         }
-        if (said.contains("user name is empty")) {
+        if (errorText.contains("user name is empty")) {
             return "Authentication is on in this cluster, but the agent has no user. Create one: "
-                    + commands(USUAL_USER, "") + "; then set ETCD_AGENT_ETCD_USER=" + USUAL_USER
+                    + grantCommands(DEFAULT_USER, "") + "; then set ETCD_AGENT_ETCD_USER=" + DEFAULT_USER
                     + " and ETCD_AGENT_ETCD_PASSWORD_FILE in /etc/default/etcd-agent";
         }
         String user = user();
-        return switch (needs) {
-            case KEYS -> "Grant it: " + commands(user, login.isPresent() ? "" : " --no-password");
-            case DATA ->
+        return switch (permission) {
+            case AGENT_KEYS -> "Grant it: " + grantCommands(user, login.isPresent() ? "" : " --no-password");
+            case USER_DATA ->
                 "The agent reads as etcd's user " + user
                         + ", who needs permission to read these keys: etcdctl role grant-permission ROLE --prefix=true"
                         + " read PREFIX, with a role that " + user
@@ -68,7 +68,7 @@ public record Credentials(Optional<EtcdLogin> login, Optional<Path> certificate,
         };
     }
 
-    private String commands(String user, String option) {
+    private String grantCommands(String user, String option) {
         return "etcdctl role add etcd-agent; etcdctl role grant-permission etcd-agent --prefix=true readwrite " + prefix
                 + "/; etcdctl user add " + user + option + "; etcdctl user grant-role " + user + " etcd-agent";
     }

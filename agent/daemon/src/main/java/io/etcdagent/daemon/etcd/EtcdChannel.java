@@ -14,11 +14,11 @@ import java.util.function.Supplier;
 final class EtcdChannel {
 
     private final Supplier<ManagedChannel> factory;
-    private final LongSupplier certificates;
+    private final LongSupplier tlsGeneration;
 
     // Guarded by this.
     private Optional<ManagedChannel> current = Optional.empty();
-    private long certificatesInUse;
+    private long currentTlsGeneration;
     private boolean closed;
 
     /**
@@ -26,19 +26,19 @@ final class EtcdChannel {
      *
      * @param factory makes a channel that has not connected yet, with the certificates of that moment. Throws an {@link
      *     IllegalArgumentException} that says why if this agent cannot connect to the endpoint
-     * @param certificates gives a number that changes with the certificates
+     * @param tlsGeneration gives a number that changes with the certificates
      */
-    EtcdChannel(Supplier<ManagedChannel> factory, LongSupplier certificates) {
+    EtcdChannel(Supplier<ManagedChannel> factory, LongSupplier tlsGeneration) {
         this.factory = factory;
-        this.certificates = certificates;
+        this.tlsGeneration = tlsGeneration;
     }
 
     /** The channel for the next call. Fails as that call would if this agent cannot connect to the endpoint. */
     ManagedChannel get() {
-        Optional<ManagedChannel> usable = current();
+        Optional<ManagedChannel> existing = current();
         try {
             // Made without holding the lock, because it may have to resolve a host name.
-            return usable.isPresent() ? usable.get() : use(factory.get());
+            return existing.isPresent() ? existing.get() : install(factory.get());
         } catch (IllegalArgumentException e) {
             throw Status.UNAVAILABLE
                     .withDescription(e.getMessage())
@@ -49,10 +49,10 @@ final class EtcdChannel {
 
     /** The channel that a call would use now; empty if the call would connect anew. */
     Optional<ManagedChannel> current() {
-        long newest = certificates.getAsLong();
+        long generation = tlsGeneration.getAsLong();
         synchronized (this) {
-            if (newest != certificatesInUse && !closed) {
-                certificatesInUse = newest;
+            if (generation != currentTlsGeneration && !closed) {
+                currentTlsGeneration = generation;
                 // The channel closes once the calls and watches on it have ended.
                 current.ifPresent(ManagedChannel::shutdown);
                 current = Optional.empty();
@@ -66,14 +66,14 @@ final class EtcdChannel {
     }
 
     /** Uses the new channel, or the one that another thread has made meanwhile. */
-    private synchronized ManagedChannel use(ManagedChannel made) {
+    private synchronized ManagedChannel install(ManagedChannel newChannel) {
         if (closed || current.isPresent()) {
-            made.shutdownNow();
-            return current.orElse(made);
+            newChannel.shutdownNow();
+            return current.orElse(newChannel);
         }
-        current = Optional.of(made);
-        dropOnceDisconnected(made, ConnectivityState.IDLE);
-        return made;
+        current = Optional.of(newChannel);
+        dropOnDisconnect(newChannel, ConnectivityState.IDLE);
+        return newChannel;
     }
 
     /**
@@ -81,14 +81,14 @@ final class EtcdChannel {
      * clients (GOAWAY). Over TLS it then waits a second for clients that stay (goAwayTimeout of Go's HTTP/2 server),
      * and gRPC would stay.
      */
-    private void dropOnceDisconnected(ManagedChannel channel, ConnectivityState before) {
-        channel.notifyWhenStateChanged(before, () -> {
-            ConnectivityState now = channel.getState(false);
+    private void dropOnDisconnect(ManagedChannel channel, ConnectivityState previousState) {
+        channel.notifyWhenStateChanged(previousState, () -> {
+            ConnectivityState state = channel.getState(false);
             // This notification can come late: a channel that is idle again has had a connection, however short.
-            if (before == ConnectivityState.READY || now == ConnectivityState.IDLE) {
+            if (previousState == ConnectivityState.READY || state == ConnectivityState.IDLE) {
                 drop(channel);
             } else {
-                dropOnceDisconnected(channel, now);
+                dropOnDisconnect(channel, state);
             }
         });
     }

@@ -10,7 +10,7 @@ public interface EtcdConnections extends AutoCloseable {
      * The connection to an endpoint; its first call opens it. If this agent cannot connect there, every call fails: a
      * member may advertise a Unix socket, or https where no certificate authority is configured.
      */
-    EtcdConnection to(URI endpoint);
+    EtcdConnection get(URI endpoint);
 
     /** Whether something accepts TCP connections at a client or peer URL. Implementations without sockets cannot say. */
     default PortState probePort(URI url, Duration timeout) {

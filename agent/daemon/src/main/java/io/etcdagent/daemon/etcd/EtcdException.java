@@ -46,8 +46,8 @@ public final class EtcdException extends Exception {
     }
 
     /** The same failure, with the oldest revision that still exists after the compaction; 0 if that is unknown. */
-    public EtcdException withOldestRevision(long oldest) {
-        return new EtcdException(kind, getMessage(), this, oldest);
+    public EtcdException withOldestRevision(long revision) {
+        return new EtcdException(kind, getMessage(), this, revision);
     }
 
     /** After a compaction, the oldest revision that still exists, if it is known. */

@@ -19,88 +19,96 @@ public class EtcdFailover {
 
     /** One call, at one member. */
     public interface Call<T> {
-        T at(EtcdConnection member, Duration deadline) throws EtcdException;
+        T apply(EtcdConnection member, Duration timeout) throws EtcdException;
     }
 
     /** Throws if a member must not be asked, or if it is not known whether it may. */
-    private interface Check {
-        void allow(EtcdConnection member, Duration deadline) throws EtcdException;
+    private interface MemberCheck {
+        void verify(EtcdConnection member, Duration timeout) throws EtcdException;
     }
 
     /** Refusals that are about the cluster, so that every member would give them (api/v3rpc/rpctypes/error.go). */
-    private static final List<String> CLUSTER_SAYS = List.of(
+    private static final List<String> CLUSTER_WIDE_ERRORS = List.of(
             "member ID already exist",
             "Peer URLs already exists",
             "too many learner members in cluster",
             "can only promote a learner member");
 
-    private final Supplier<List<EtcdConnection>> order;
-    private final Duration perMember;
+    private final Supplier<List<EtcdConnection>> orderedMembers;
+    private final Duration perMemberTimeout;
     private final LongSupplier nanoClock;
-    private final Check check;
+    private final MemberCheck memberCheck;
 
     /** Asks every member in the order, whatever cluster it belongs to. */
-    public EtcdFailover(Supplier<List<EtcdConnection>> order, Duration perMember, LongSupplier nanoClock) {
-        this(order, perMember, nanoClock, (member, deadline) -> {});
+    public EtcdFailover(
+            Supplier<List<EtcdConnection>> orderedMembers, Duration perMemberTimeout, LongSupplier nanoClock) {
+        this(orderedMembers, perMemberTimeout, nanoClock, (member, timeout) -> {});
     }
 
     /**
      * Asks members of one cluster only. No other cluster is written to, even if its etcd now serves an address at which
      * one of our members was seen a moment ago.
      *
-     * @param order the members to ask, first choice first
-     * @param perMember how long one member may take before the next is asked
+     * @param orderedMembers the members to ask, first choice first
+     * @param perMemberTimeout how long one member may take before the next is asked
      * @param cluster the cluster; nobody is asked while it is not known
      */
     public EtcdFailover(
-            Supplier<List<EtcdConnection>> order,
-            Duration perMember,
+            Supplier<List<EtcdConnection>> orderedMembers,
+            Duration perMemberTimeout,
             LongSupplier nanoClock,
             Supplier<Optional<ClusterId>> cluster) {
-        this(order, perMember, nanoClock, (member, deadline) -> requireMemberOf(cluster.get(), member, deadline));
+        this(
+                orderedMembers,
+                perMemberTimeout,
+                nanoClock,
+                (member, timeout) -> requireSameCluster(cluster.get(), member, timeout));
     }
 
     private EtcdFailover(
-            Supplier<List<EtcdConnection>> order, Duration perMember, LongSupplier nanoClock, Check check) {
-        this.order = order;
-        this.perMember = perMember;
+            Supplier<List<EtcdConnection>> orderedMembers,
+            Duration perMemberTimeout,
+            LongSupplier nanoClock,
+            MemberCheck memberCheck) {
+        this.orderedMembers = orderedMembers;
+        this.perMemberTimeout = perMemberTimeout;
         this.nanoClock = nanoClock;
-        this.check = check;
+        this.memberCheck = memberCheck;
     }
 
     /** Asks the same members as another instance. */
-    protected EtcdFailover(EtcdFailover same) {
-        this(same.order, same.perMember, same.nanoClock, same.check);
+    protected EtcdFailover(EtcdFailover source) {
+        this(source.orderedMembers, source.perMemberTimeout, source.nanoClock, source.memberCheck);
     }
 
     /** The members in the order in which they would be asked now. */
     public final List<EtcdConnection> members() {
-        return order.get();
+        return orderedMembers.get();
     }
 
     /**
      * Asks one member after another until one gives an answer for the cluster, or the time is up.
      *
-     * @param total for all attempts together
+     * @param totalTimeout for all attempts together
      */
-    public final <T> T ask(Duration total, Call<T> call) throws EtcdException {
-        Deadline deadline = Deadline.after(total, nanoClock);
-        Optional<EtcdException> last = Optional.empty();
-        for (EtcdConnection member : order.get()) {
+    public final <T> T call(Duration totalTimeout, Call<T> call) throws EtcdException {
+        Deadline deadline = Deadline.after(totalTimeout, nanoClock);
+        Optional<EtcdException> lastError = Optional.empty();
+        for (EtcdConnection member : orderedMembers.get()) {
             if (deadline.isExpired()) {
                 break;
             }
             try {
-                check.allow(member, deadline.remainingAtMost(perMember));
-                return call.at(member, deadline.remainingAtMost(perMember));
+                memberCheck.verify(member, deadline.remainingAtMost(perMemberTimeout));
+                return call.apply(member, deadline.remainingAtMost(perMemberTimeout));
             } catch (EtcdException e) {
-                if (isAnswerOfTheCluster(e)) {
+                if (isClusterWide(e)) {
                     throw e;
                 }
-                last = Optional.of(e);
+                lastError = Optional.of(e);
             }
         }
-        throw last.orElseGet(
+        throw lastError.orElseGet(
                 () -> new EtcdException(EtcdException.Kind.UNREACHABLE, "no member of the cluster is known"));
     }
 
@@ -108,11 +116,11 @@ public class EtcdFailover {
      * Whether every other member would give the same answer. That is not so if this member is overloaded, damaged or
      * cut off.
      */
-    private static boolean isAnswerOfTheCluster(EtcdException failure) {
-        return switch (failure.kind()) {
+    private static boolean isClusterWide(EtcdException error) {
+        return switch (error.kind()) {
             case PERMISSION_DENIED, NOT_FOUND, COMPACTED, NO_SPACE -> true;
             case UNREACHABLE, TIMEOUT -> false;
-            case REFUSED -> CLUSTER_SAYS.stream().anyMatch(failure.getMessage()::contains);
+            case REFUSED -> CLUSTER_WIDE_ERRORS.stream().anyMatch(error.getMessage()::contains);
         };
     }
 
@@ -120,35 +128,35 @@ public class EtcdFailover {
      * Throws unless the member belongs to that cluster. This is cheap, because the connection usually knows its
      * cluster.
      */
-    private static void requireMemberOf(Optional<ClusterId> cluster, EtcdConnection member, Duration deadline)
+    private static void requireSameCluster(Optional<ClusterId> cluster, EtcdConnection member, Duration timeout)
             throws EtcdException {
         if (cluster.isEmpty()) {
-            throw notAsked(member, "this agent does not know yet which cluster it belongs to");
+            throw skipped(member, "this agent does not know yet which cluster it belongs to");
         }
-        Optional<ClusterId> heard = member.knownClusterId();
-        ClusterId found =
-                heard.isPresent() ? heard.get() : member.status(deadline).clusterId();
-        if (!found.equals(cluster.get())) {
-            throw notAsked(
+        Optional<ClusterId> cachedId = member.cachedClusterId();
+        ClusterId actualId =
+                cachedId.isPresent() ? cachedId.get() : member.status(timeout).clusterId();
+        if (!actualId.equals(cluster.get())) {
+            throw skipped(
                     member,
-                    "it belongs to cluster " + found.hex() + ", and this agent to cluster "
+                    "it belongs to cluster " + actualId.hex() + ", and this agent to cluster "
                             + cluster.get().hex());
         }
     }
 
-    private static EtcdException notAsked(EtcdConnection member, String why) {
-        return new EtcdException(EtcdException.Kind.REFUSED, member.endpoint() + " is not asked: " + why);
+    private static EtcdException skipped(EtcdConnection member, String reason) {
+        return new EtcdException(EtcdException.Kind.REFUSED, member.endpoint() + " is not asked: " + reason);
     }
 
-    public Optional<KeyValue> get(String key, Duration total) throws EtcdException {
-        return ask(total, (member, deadline) -> member.get(key, deadline));
+    public Optional<KeyValue> get(String key, Duration totalTimeout) throws EtcdException {
+        return call(totalTimeout, (member, timeout) -> member.get(key, timeout));
     }
 
-    public List<KeyValue> list(String prefix, Duration total) throws EtcdException {
-        return ask(total, (member, deadline) -> member.list(prefix, deadline));
+    public List<KeyValue> list(String prefix, Duration totalTimeout) throws EtcdException {
+        return call(totalTimeout, (member, timeout) -> member.list(prefix, timeout));
     }
 
-    public final Transaction.Outcome commit(Transaction transaction, Duration total) throws EtcdException {
-        return ask(total, (member, deadline) -> member.commit(transaction, deadline));
+    public final Transaction.Outcome commit(Transaction transaction, Duration totalTimeout) throws EtcdException {
+        return call(totalTimeout, (member, timeout) -> member.commit(transaction, timeout));
     }
 }

@@ -35,18 +35,18 @@ public final class EtcdHttp {
 
     private static final Logger log = LoggerFactory.getLogger(EtcdHttp.class);
 
-    private static final int MOST_HEAD_BYTES = 8 << 10;
+    private static final int MAX_HEADER_BYTES = 8 << 10;
 
     /** Ten times the size of the metrics of a member that has used all its gRPC methods. */
-    private static final int MOST_BYTES = 2 << 20;
+    private static final int MAX_RESPONSE_BYTES = 2 << 20;
 
-    private static final Pattern STATUS = Pattern.compile("HTTP/1\\.\\d ([1-5]\\d\\d)\\b");
+    private static final Pattern STATUS_LINE = Pattern.compile("HTTP/1\\.\\d ([1-5]\\d\\d)\\b");
 
-    private final Optional<CurrentTls> tls;
+    private final Optional<ClientTls> tls;
     private final LongSupplier nanoClock;
 
     /** A response, whatever its status. */
-    public record Answer(int status, String body) {}
+    public record Response(int status, String body) {}
 
     /**
      * The server closed the connection before the request was sent. With TLS 1.3, a server that rejects the client's
@@ -62,7 +62,7 @@ public final class EtcdHttp {
     }
 
     /** @param tls how to speak to {@code https} endpoints */
-    public EtcdHttp(Optional<CurrentTls> tls, LongSupplier nanoClock) {
+    public EtcdHttp(Optional<ClientTls> tls, LongSupplier nanoClock) {
         this.tls = tls;
         this.nanoClock = nanoClock;
     }
@@ -73,8 +73,8 @@ public final class EtcdHttp {
      * @param timeout for everything except resolving the host name
      * @throws IOException with a message for operators
      */
-    public Answer get(URI endpoint, String path, Duration timeout) throws IOException {
-        return read(exchange(endpoint, path, timeout, MOST_BYTES + 1));
+    public Response get(URI endpoint, String path, Duration timeout) throws IOException {
+        return parseResponse(exchange(endpoint, path, timeout, MAX_RESPONSE_BYTES + 1));
     }
 
     /**
@@ -131,26 +131,27 @@ public final class EtcdHttp {
                 });
     }
 
-    private static Answer read(byte[] answer) throws IOException {
-        String head = new String(answer, 0, Math.min(answer.length, MOST_HEAD_BYTES), StandardCharsets.ISO_8859_1);
-        int end = head.indexOf("\r\n\r\n");
-        if (end < 0) {
+    private static Response parseResponse(byte[] response) throws IOException {
+        String headers =
+                new String(response, 0, Math.min(response.length, MAX_HEADER_BYTES), StandardCharsets.ISO_8859_1);
+        int headerEnd = headers.indexOf("\r\n\r\n");
+        if (headerEnd < 0) {
             throw new IOException(
-                    answer.length < MOST_HEAD_BYTES
+                    response.length < MAX_HEADER_BYTES
                             ? "the answer ends within its head"
-                            : "the head of the answer is longer than " + MOST_HEAD_BYTES + " bytes");
+                            : "the head of the answer is longer than " + MAX_HEADER_BYTES + " bytes");
         }
-        Matcher status = STATUS.matcher(head);
+        Matcher status = STATUS_LINE.matcher(headers);
         if (!status.lookingAt()) {
             throw new IOException("it does not speak HTTP/1");
         }
-        if (answer.length > MOST_BYTES) {
-            throw new IOException("the answer is longer than " + MOST_BYTES + " bytes");
+        if (response.length > MAX_RESPONSE_BYTES) {
+            throw new IOException("the answer is longer than " + MAX_RESPONSE_BYTES + " bytes");
         }
-        int body = end + 4;
-        return new Answer(
+        int bodyStart = headerEnd + 4;
+        return new Response(
                 Integer.parseInt(status.group(1)),
-                new String(answer, body, answer.length - body, StandardCharsets.UTF_8));
+                new String(response, bodyStart, response.length - bodyStart, StandardCharsets.UTF_8));
     }
 
     private Socket connect(Socket plain, URI endpoint) throws IOException {
@@ -160,11 +161,11 @@ public final class EtcdHttp {
         }
         String host = UrlHost.of(endpoint).replaceFirst("^\\[(.*)\\]$", "$1");
         plain.connect(new InetSocketAddress(host, port));
-        return "https".equals(endpoint.getScheme()) ? secured(plain, host, port) : plain;
+        return "https".equals(endpoint.getScheme()) ? wrapWithTls(plain, host, port) : plain;
     }
 
     /** Sets up TLS with the same certificates, ciphers and host name verification as gRPC. */
-    private Socket secured(Socket plain, String host, int port) throws IOException {
+    private Socket wrapWithTls(Socket plain, String host, int port) throws IOException {
         if (tls.isEmpty()) {
             throw new IOException("no certificate authority is configured");
         }

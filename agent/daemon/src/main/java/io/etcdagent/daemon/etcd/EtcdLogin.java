@@ -18,7 +18,7 @@ import java.util.Optional;
 public record EtcdLogin(String user, Path passwordFile) {
 
     /** What is wrong with the file, with the remedy; empty if it contains a password. */
-    public Optional<String> fault() {
+    public Optional<String> error() {
         try {
             password();
             return Optional.empty();

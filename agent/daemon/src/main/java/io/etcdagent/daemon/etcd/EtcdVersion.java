@@ -9,7 +9,8 @@ import org.jspecify.annotations.Nullable;
 /** A released version of etcd, as its members report it and operators write it. */
 public record EtcdVersion(int major, int minor, int patch) implements Comparable<EtcdVersion> {
 
-    private static final Pattern FORM = Pattern.compile("v?(\\d{1,6})(?:\\.(\\d{1,6}))?(?:\\.(\\d{1,6}))?(?:[-+].*)?");
+    private static final Pattern PATTERN =
+            Pattern.compile("v?(\\d{1,6})(?:\\.(\\d{1,6}))?(?:\\.(\\d{1,6}))?(?:[-+].*)?");
 
     private static final Comparator<EtcdVersion> ORDER = Comparator.comparingInt(EtcdVersion::major)
             .thenComparingInt(EtcdVersion::minor)
@@ -17,13 +18,16 @@ public record EtcdVersion(int major, int minor, int patch) implements Comparable
 
     /** Parses {@code 3.5.16}, {@code v3.5} or {@code 3.5.0-rc.1}; missing parts count as 0, a suffix is ignored. */
     public static Optional<EtcdVersion> parse(String text) {
-        Matcher parts = FORM.matcher(text.strip());
-        return parts.matches()
-                ? Optional.of(new EtcdVersion(number(parts.group(1)), number(parts.group(2)), number(parts.group(3))))
+        Matcher matcher = PATTERN.matcher(text.strip());
+        return matcher.matches()
+                ? Optional.of(new EtcdVersion(
+                        parseComponent(matcher.group(1)),
+                        parseComponent(matcher.group(2)),
+                        parseComponent(matcher.group(3))))
                 : Optional.empty();
     }
 
-    private static int number(@Nullable String digits) {
+    private static int parseComponent(@Nullable String digits) {
         return digits == null ? 0 : Integer.parseInt(digits);
     }
 

@@ -8,10 +8,10 @@ import io.etcd.jetcd.api.WatchGrpc;
 import io.etcd.jetcd.api.WatchRequest;
 import io.etcd.jetcd.api.WatchResponse;
 import io.etcdagent.daemon.etcd.Credentials.Needs;
-import io.etcdagent.daemon.etcd.EtcdCalls.Wait;
-import io.etcdagent.daemon.etcd.EtcdConnection.Changes;
 import io.etcdagent.daemon.etcd.EtcdConnection.Watch;
 import io.etcdagent.daemon.etcd.EtcdConnection.WatchListener;
+import io.etcdagent.daemon.etcd.EtcdConnection.WatchStream;
+import io.etcdagent.daemon.etcd.RpcInvoker.BlockingRead;
 import io.etcdagent.daemon.time.Deadline;
 import io.grpc.CallOptions;
 import io.grpc.Channel;
@@ -36,7 +36,7 @@ import java.util.concurrent.atomic.AtomicBoolean;
 final class EtcdWatch {
 
     /** For logging in, if the caller sets no deadline; the watch itself has none. */
-    private static final Duration BEGIN_WITHIN = Duration.ofSeconds(5);
+    private static final Duration LOGIN_TIMEOUT = Duration.ofSeconds(5);
 
     private static final WatchResponse SERVER_ENDED = WatchResponse.newBuilder()
             .setCancelReason("the server ended the stream")
@@ -56,12 +56,12 @@ final class EtcdWatch {
      */
     private static final CallOptions OPTIONS = CallOptions.DEFAULT.withMaxInboundMessageSize(2 << 20);
 
-    private static final MethodDescriptor<WatchRequest, ChangePage> METHOD =
-            RawMarshaller.method(WatchGrpc.getWatchMethod(), ChangePage::new);
+    private static final MethodDescriptor<WatchRequest, WatchBatch> METHOD =
+            RawMarshaller.method(WatchGrpc.getWatchMethod(), WatchBatch::new);
 
-    private final EtcdCalls etcd;
-    private final String what;
-    private final Needs needs;
+    private final RpcInvoker invoker;
+    private final String action;
+    private final Needs permission;
     private final WatchRequest request;
     private final Optional<String> token;
     private final Channel channel;
@@ -69,18 +69,24 @@ final class EtcdWatch {
     /**
      * Logs in if the member requires it.
      *
-     * @param what what the watch does, for operators
-     * @param login until when it must have logged in
+     * @param action what the watch does, for operators
+     * @param loginDeadline until when it must have logged in
      */
-    private EtcdWatch(EtcdCalls etcd, String what, Needs needs, byte[] prefix, long fromRevision, Deadline login)
+    private EtcdWatch(
+            RpcInvoker invoker,
+            String action,
+            Needs permission,
+            byte[] prefix,
+            long fromRevision,
+            Deadline loginDeadline)
             throws EtcdException {
-        this.etcd = etcd;
-        this.what = what;
-        this.needs = needs;
+        this.invoker = invoker;
+        this.action = action;
+        this.permission = permission;
         this.request = WatchRequest.newBuilder()
                 .setCreateRequest(WatchCreateRequest.newBuilder()
                         .setKey(ByteString.copyFrom(prefix))
-                        .setRangeEnd(ByteString.copyFrom(KeyPage.endOf(prefix)))
+                        .setRangeEnd(ByteString.copyFrom(KeyPage.prefixEnd(prefix)))
                         .setStartRevision(fromRevision)
                         .setProgressNotify(true)
                         .setUnknownFields(FRAGMENT))
@@ -90,132 +96,133 @@ final class EtcdWatch {
         Metadata headers = new Metadata();
         headers.put(Metadata.Key.of("hasleader", Metadata.ASCII_STRING_MARSHALLER), "true");
         try {
-            this.token = etcd.tokenForStream(login);
+            this.token = invoker.tokenForStream(loginDeadline);
             this.channel = ClientInterceptors.intercept(
-                    etcd.channel(token), MetadataUtils.newAttachHeadersInterceptor(headers));
+                    invoker.channel(token), MetadataUtils.newAttachHeadersInterceptor(headers));
         } catch (StatusRuntimeException e) {
-            throw etcd.failures().failed(what, needs, Optional.empty(), e);
+            throw invoker.errors().map(action, permission, Optional.empty(), e);
         }
     }
 
     /** Tells a listener which keys under a prefix have changed; see {@link EtcdConnection#watch}. */
-    static Watch listen(EtcdCalls etcd, String prefix, WatchListener listener) {
-        String what = "watch keys under " + prefix;
+    static Watch listen(RpcInvoker invoker, String prefix, WatchListener listener) {
+        String action = "watch keys under " + prefix;
         try {
-            byte[] first = prefix.getBytes(StandardCharsets.UTF_8);
-            Deadline login = Deadline.after(BEGIN_WITHIN, System::nanoTime);
-            EtcdWatch watch = new EtcdWatch(etcd, what, Needs.KEYS, first, 0, login);
-            Listening listening = watch.new Listening(listener);
-            ClientCalls.asyncBidiStreamingCall(listening.call, listening).onNext(watch.request);
-            return listening;
+            byte[] prefixBytes = prefix.getBytes(StandardCharsets.UTF_8);
+            Deadline loginDeadline = Deadline.after(LOGIN_TIMEOUT, System::nanoTime);
+            EtcdWatch watch = new EtcdWatch(invoker, action, Needs.AGENT_KEYS, prefixBytes, 0, loginDeadline);
+            AsyncWatch asyncWatch = watch.new AsyncWatch(listener);
+            ClientCalls.asyncBidiStreamingCall(asyncWatch.call, asyncWatch).onNext(watch.request);
+            return asyncWatch;
         } catch (EtcdException e) {
-            listener.ended(e);
+            listener.onError(e);
             return () -> {};
         }
     }
 
     /** Returns every change under a prefix to a caller that asks for them; see {@link EtcdConnection#changes}. */
-    static Changes read(EtcdCalls etcd, byte[] prefix, long fromRevision, Duration deadline) throws EtcdException {
-        Deadline end = Deadline.after(deadline, System::nanoTime);
-        EtcdWatch watch = new EtcdWatch(etcd, "watch keys", Needs.DATA, prefix, fromRevision, end);
-        BlockingClientCall<WatchRequest, ChangePage> call =
+    static WatchStream read(RpcInvoker invoker, byte[] prefix, long fromRevision, Duration timeout)
+            throws EtcdException {
+        Deadline deadline = Deadline.after(timeout, System::nanoTime);
+        EtcdWatch watch = new EtcdWatch(invoker, "watch keys", Needs.USER_DATA, prefix, fromRevision, deadline);
+        BlockingClientCall<WatchRequest, WatchBatch> call =
                 ClientCalls.blockingBidiStreamingCall(watch.channel, METHOD, OPTIONS);
         try {
-            ChangePage first = watch.page(() -> {
+            WatchBatch firstBatch = watch.readBatch(() -> {
                 // Waits until there is a connection.
-                call.write(watch.request, end.remaining().toNanos(), TimeUnit.NANOSECONDS);
-                return call.read(end.remaining().toNanos(), TimeUnit.NANOSECONDS);
+                call.write(watch.request, deadline.remaining().toNanos(), TimeUnit.NANOSECONDS);
+                return call.read(deadline.remaining().toNanos(), TimeUnit.NANOSECONDS);
             });
-            return watch.new Reading(call, first.head().getHeader());
+            return watch.new BlockingWatch(call, firstBatch.metadata().getHeader());
         } catch (EtcdException e) {
             call.cancel("the watch has not begun", e);
             throw e;
         }
     }
 
-    private ChangePage page(Wait<ChangePage> next) throws EtcdException {
+    private WatchBatch readBatch(BlockingRead<WatchBatch> read) throws EtcdException {
         try {
-            ChangePage page = EtcdCalls.await(next);
-            if (page == null) {
-                throw cancelled(SERVER_ENDED);
+            WatchBatch batch = RpcInvoker.await(read);
+            if (batch == null) {
+                throw canceledException(SERVER_ENDED);
             }
-            if (page.head().getCanceled()) {
-                throw cancelled(page.head());
+            if (batch.metadata().getCanceled()) {
+                throw canceledException(batch.metadata());
             }
-            return page;
+            return batch;
         } catch (StatusRuntimeException e) {
-            throw failed(e);
+            throw toException(e);
         }
     }
 
-    private EtcdException failed(Throwable failure) {
-        return rememberRefusal(etcd.failures().failed(what, needs, Optional.empty(), failure));
+    private EtcdException toException(Throwable cause) {
+        return recordAuthError(invoker.errors().map(action, permission, Optional.empty(), cause));
     }
 
-    private EtcdException cancelled(WatchResponse last) {
-        return rememberRefusal(
-                etcd.failures().watchCancelled(what, needs, last.getCompactRevision(), last.getCancelReason()));
+    private EtcdException canceledException(WatchResponse response) {
+        return recordAuthError(invoker.errors()
+                .mapWatchCanceled(action, permission, response.getCompactRevision(), response.getCancelReason()));
     }
 
     /** Makes the next watch log in first, if this one ended for lack of a valid token. */
-    private EtcdException rememberRefusal(EtcdException end) {
-        etcd.wantsLogin(token, end.getMessage());
-        return end;
+    private EtcdException recordAuthError(EtcdException error) {
+        invoker.recordAuthError(token, error.getMessage());
+        return error;
     }
 
     /** No call to the listener begins after {@link #close}; one that is running on another thread goes on. */
-    private final class Listening implements Watch, StreamObserver<ChangePage> {
+    private final class AsyncWatch implements Watch, StreamObserver<WatchBatch> {
 
         private final WatchListener listener;
-        private final ClientCall<WatchRequest, ChangePage> call = channel.newCall(METHOD, OPTIONS);
+        private final ClientCall<WatchRequest, WatchBatch> call = channel.newCall(METHOD, OPTIONS);
 
         /**
          * Set once, when the watch ends: by {@link #close}, which makes no more calls to the listener, or by etcd, with
          * the last call.
          */
-        private final AtomicBoolean over = new AtomicBoolean();
+        private final AtomicBoolean finished = new AtomicBoolean();
 
-        Listening(WatchListener listener) {
+        AsyncWatch(WatchListener listener) {
             this.listener = listener;
         }
 
         @Override
-        public void onNext(ChangePage page) {
-            if (page.head().getCanceled()) {
-                end(cancelled(page.head()));
+        public void onNext(WatchBatch batch) {
+            if (batch.metadata().getCanceled()) {
+                finish(canceledException(batch.metadata()));
                 cancel();
-            } else if (over.get()) {
+            } else if (finished.get()) {
                 return;
-            } else if (page.head().getCreated()) {
-                listener.started();
-            } else if (page.hasChanges()) {
+            } else if (batch.metadata().getCreated()) {
+                listener.onStart();
+            } else if (batch.hasChanges()) {
                 List<String> keys = new ArrayList<>();
-                while (page.next()) {
-                    keys.add(ByteString.copyFrom(page.key().key()).toStringUtf8());
+                while (batch.next()) {
+                    keys.add(ByteString.copyFrom(batch.key().key()).toStringUtf8());
                 }
-                listener.changed(keys);
+                listener.onChange(keys);
             }
         }
 
         @Override
-        public void onError(Throwable failure) {
-            end(failed(failure));
+        public void onError(Throwable cause) {
+            finish(toException(cause));
         }
 
         @Override
         public void onCompleted() {
-            end(cancelled(SERVER_ENDED));
+            finish(canceledException(SERVER_ENDED));
         }
 
         @Override
         public void close() {
-            over.set(true);
+            finished.set(true);
             cancel();
         }
 
-        private void end(EtcdException why) {
-            if (over.compareAndSet(false, true)) {
-                listener.ended(why);
+        private void finish(EtcdException cause) {
+            if (finished.compareAndSet(false, true)) {
+                listener.onError(cause);
             }
         }
 
@@ -228,39 +235,39 @@ final class EtcdWatch {
      * Asks for the next response when the previous one was taken, so that hardly more than one is in memory. Meanwhile
      * etcd holds back the changes. If they are compacted before they are sent, etcd cancels the watch and says so.
      */
-    private final class Reading implements Changes {
+    private final class BlockingWatch implements WatchStream {
 
-        private final BlockingClientCall<WatchRequest, ChangePage> call;
-        private final Begun begun;
+        private final BlockingClientCall<WatchRequest, WatchBatch> call;
+        private final WatchHeader watchHeader;
 
-        Reading(BlockingClientCall<WatchRequest, ChangePage> call, ResponseHeader header) {
+        BlockingWatch(BlockingClientCall<WatchRequest, WatchBatch> call, ResponseHeader header) {
             this.call = call;
-            this.begun = new Begun(
+            this.watchHeader = new WatchHeader(
                     new ClusterId(header.getClusterId()), new MemberId(header.getMemberId()), header.getRevision());
         }
 
         @Override
-        public Begun begun() {
-            return begun;
+        public WatchHeader header() {
+            return watchHeader;
         }
 
         @Override
-        public ChangePage next() throws EtcdException {
-            return changes(call::read);
+        public WatchBatch next() throws EtcdException {
+            return readChanges(call::read);
         }
 
         @Override
-        public ChangePage next(Deadline deadline) throws EtcdException {
-            return changes(() -> call.read(deadline.remaining().toNanos(), TimeUnit.NANOSECONDS));
+        public WatchBatch next(Deadline deadline) throws EtcdException {
+            return readChanges(() -> call.read(deadline.remaining().toNanos(), TimeUnit.NANOSECONDS));
         }
 
         /** Skips responses without changes, which etcd sends from time to time. */
-        private ChangePage changes(Wait<ChangePage> next) throws EtcdException {
-            ChangePage page = page(next);
-            while (!page.hasChanges()) {
-                page = page(next);
+        private WatchBatch readChanges(BlockingRead<WatchBatch> read) throws EtcdException {
+            WatchBatch batch = readBatch(read);
+            while (!batch.hasChanges()) {
+                batch = readBatch(read);
             }
-            return page;
+            return batch;
         }
 
         @Override

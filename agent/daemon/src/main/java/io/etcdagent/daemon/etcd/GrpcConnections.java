@@ -20,31 +20,31 @@ import java.util.concurrent.TimeUnit;
 public final class GrpcConnections implements EtcdConnections {
 
     /** Shorter than gRPC's 20 s, so that a host that comes back is soon tried again. */
-    private static final int CONNECT_WITHIN_MILLIS = 3_000;
+    private static final int CONNECT_TIMEOUT_MILLIS = 3_000;
 
     /**
      * After this time without data a connection with a call on it is probed. etcd closes connections that are probed
      * more often than every 5 s, or without a call on them ({@code --grpc-keepalive-min-time}); gRPC allows no less
      * than 10 s.
      */
-    private static final long PROBE_AFTER_SECONDS = 10;
+    private static final long KEEPALIVE_TIME_SECONDS = 10;
 
     /** gRPC also sets the socket's TCP_USER_TIMEOUT to this. */
-    private static final long PROBE_ANSWER_WITHIN_SECONDS = 5;
+    private static final long KEEPALIVE_TIMEOUT_SECONDS = 5;
 
     /** Fixed, because gRPC would let it grow to 8 MiB during a snapshot, and this process has little memory. */
-    private static final int WINDOW_BYTES = 1 << 20;
+    private static final int FLOW_CONTROL_WINDOW_BYTES = 1 << 20;
 
-    private static final long CLOSE_WITHIN_SECONDS = 2;
+    private static final long CLOSE_TIMEOUT_SECONDS = 2;
 
     private final EventLoopGroup eventLoops;
     private final Class<? extends Channel> socketType;
     private final Executor executor;
-    private final Optional<CurrentTls> tls;
+    private final Optional<ClientTls> tls;
     private final Credentials credentials;
 
     // Guarded by this.
-    private final Map<URI, EtcdMember> members = new HashMap<>();
+    private final Map<URI, GrpcEtcdConnection> connections = new HashMap<>();
     private boolean closed;
 
     /**
@@ -60,7 +60,7 @@ public final class GrpcConnections implements EtcdConnections {
             EventLoopGroup eventLoops,
             Class<? extends Channel> socketType,
             Executor executor,
-            Optional<CurrentTls> tls,
+            Optional<ClientTls> tls,
             Credentials credentials) {
         this.eventLoops = eventLoops;
         this.socketType = socketType;
@@ -70,8 +70,8 @@ public final class GrpcConnections implements EtcdConnections {
     }
 
     @Override
-    public synchronized EtcdConnection to(URI endpoint) {
-        return members.computeIfAbsent(endpoint, this::member);
+    public synchronized EtcdConnection get(URI endpoint) {
+        return connections.computeIfAbsent(endpoint, this::createConnection);
     }
 
     @Override
@@ -81,11 +81,11 @@ public final class GrpcConnections implements EtcdConnections {
 
     @Override
     public void checkNewConnection(URI endpoint, Duration timeout) throws EtcdException {
-        EtcdChannel channel = new EtcdChannel(() -> channel(endpoint), () -> 0L);
+        EtcdChannel channel = new EtcdChannel(() -> createChannel(endpoint), () -> 0L);
         // A login would make etcd hash a password, and a refusal proves the connection just as well.
         Credentials anonymous = new Credentials(Optional.empty(), Optional.empty(), credentials.prefix());
         try {
-            new EtcdMember(endpoint, channel, anonymous).status(timeout);
+            new GrpcEtcdConnection(endpoint, channel, anonymous).status(timeout);
         } catch (EtcdException e) {
             if (e.kind() == EtcdException.Kind.UNREACHABLE || e.kind() == EtcdException.Kind.TIMEOUT) {
                 throw e;
@@ -95,13 +95,14 @@ public final class GrpcConnections implements EtcdConnections {
         }
     }
 
-    private EtcdMember member(URI endpoint) {
+    private GrpcEtcdConnection createConnection(URI endpoint) {
         EtcdChannel channel = new EtcdChannel(
-                () -> channel(endpoint), () -> tls.map(CurrentTls::generation).orElse(0L));
+                () -> createChannel(endpoint),
+                () -> tls.map(ClientTls::generation).orElse(0L));
         if (closed) {
             channel.close();
         }
-        return new EtcdMember(endpoint, channel, credentials);
+        return new GrpcEtcdConnection(endpoint, channel, credentials);
     }
 
     /**
@@ -109,7 +110,7 @@ public final class GrpcConnections implements EtcdConnections {
      *
      * @throws IllegalArgumentException if this agent cannot connect to the endpoint; the message says why
      */
-    private ManagedChannel channel(URI endpoint) {
+    private ManagedChannel createChannel(URI endpoint) {
         if (UrlHost.port(endpoint) < 0) {
             throw new IllegalArgumentException("it is not of the form https://host:port");
         }
@@ -126,15 +127,15 @@ public final class GrpcConnections implements EtcdConnections {
     }
 
     private NettyChannelBuilder builder(URI endpoint) {
-        return addressed(endpoint)
+        return builderForAddress(endpoint)
                 .eventLoopGroup(eventLoops)
                 .channelType(socketType)
                 .executor(executor)
                 .offloadExecutor(executor)
-                .flowControlWindow(WINDOW_BYTES)
-                .withOption(ChannelOption.CONNECT_TIMEOUT_MILLIS, CONNECT_WITHIN_MILLIS)
-                .keepAliveTime(PROBE_AFTER_SECONDS, TimeUnit.SECONDS)
-                .keepAliveTimeout(PROBE_ANSWER_WITHIN_SECONDS, TimeUnit.SECONDS)
+                .flowControlWindow(FLOW_CONTROL_WINDOW_BYTES)
+                .withOption(ChannelOption.CONNECT_TIMEOUT_MILLIS, CONNECT_TIMEOUT_MILLIS)
+                .keepAliveTime(KEEPALIVE_TIME_SECONDS, TimeUnit.SECONDS)
+                .keepAliveTimeout(KEEPALIVE_TIMEOUT_SECONDS, TimeUnit.SECONDS)
                 .disableRetry()
                 .disableServiceConfigLookUp()
                 // Ignores any proxy in the environment of this machine.
@@ -146,7 +147,7 @@ public final class GrpcConnections implements EtcdConnections {
      * {@link URI} cannot parse. Such a name is resolved here, anew for each channel, and set separately from the
      * address.
      */
-    private static NettyChannelBuilder addressed(URI endpoint) {
+    private static NettyChannelBuilder builderForAddress(URI endpoint) {
         String host = UrlHost.of(endpoint);
         if (endpoint.getHost() != null) {
             return NettyChannelBuilder.forAddress(host, UrlHost.port(endpoint));
@@ -164,17 +165,17 @@ public final class GrpcConnections implements EtcdConnections {
     /** Ends all calls and watches, and closes the sockets. */
     @Override
     public void close() {
-        List<ManagedChannel> closing;
+        List<ManagedChannel> channels;
         synchronized (this) {
             closed = true;
-            closing = members.values().stream()
-                    .flatMap(member -> member.channel().close().stream())
+            channels = connections.values().stream()
+                    .flatMap(connection -> connection.channel().close().stream())
                     .toList();
         }
-        long deadline = System.nanoTime() + TimeUnit.SECONDS.toNanos(CLOSE_WITHIN_SECONDS);
+        long deadlineNanos = System.nanoTime() + TimeUnit.SECONDS.toNanos(CLOSE_TIMEOUT_SECONDS);
         try {
-            for (ManagedChannel channel : closing) {
-                channel.awaitTermination(deadline - System.nanoTime(), TimeUnit.NANOSECONDS);
+            for (ManagedChannel channel : channels) {
+                channel.awaitTermination(deadlineNanos - System.nanoTime(), TimeUnit.NANOSECONDS);
             }
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();

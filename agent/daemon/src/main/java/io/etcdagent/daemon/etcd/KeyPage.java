@@ -13,12 +13,12 @@ public final class KeyPage {
 
     /** @param answer a serialized {@code RangeResponse}; nobody may change the array afterwards */
     KeyPage(byte[] answer) throws IOException {
-        response = RangeResponse.parseFrom(RawMarshaller.inPlace(answer));
+        response = RangeResponse.parseFrom(RawMarshaller.zeroCopyInput(answer));
         length = answer.length;
     }
 
     /** The end of the range of all keys with a prefix; for an empty prefix, the key that means no end. */
-    public static byte[] endOf(byte[] prefix) {
+    public static byte[] prefixEnd(byte[] prefix) {
         return OptionsUtil.prefixEndOf(ByteSequence.from(prefix)).getBytes();
     }
 
@@ -57,7 +57,7 @@ public final class KeyPage {
     }
 
     /** Whether there are more keys than the limit allowed. */
-    public boolean more() {
+    public boolean hasMore() {
         return response.getMore();
     }
 

@@ -17,14 +17,14 @@ public record KvHash(long hash, long compactRevision, long revision) {
      * Converts the member's response. etcd reports the hashed revision only since 3.6. If no revision was requested, it
      * is the newest one, which is in the header.
      */
-    static KvHash of(long asked, HashKVResponse response) {
+    static KvHash of(long requestedRevision, HashKVResponse response) {
         return new KvHash(
                 Integer.toUnsignedLong(response.getHash()),
                 response.getCompactRevision(),
-                asked == 0 ? response.getHeader().getRevision() : asked);
+                requestedRevision == 0 ? response.getHeader().getRevision() : requestedRevision);
     }
 
-    public boolean comparableWith(KvHash other) {
+    public boolean isComparableTo(KvHash other) {
         return revision == other.revision && compactRevision == other.compactRevision;
     }
 }

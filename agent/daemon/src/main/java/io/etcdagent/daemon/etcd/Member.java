@@ -21,7 +21,7 @@ public record Member(MemberId id, String name, List<URI> peerUrls, List<URI> cli
     }
 
     /** Whether the member has ever started: etcd lists it with an empty name until then. */
-    public boolean started() {
+    public boolean isStarted() {
         return !name.isEmpty();
     }
 

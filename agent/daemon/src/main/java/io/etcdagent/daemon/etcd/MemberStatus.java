@@ -52,7 +52,7 @@ public record MemberStatus(
     }
 
     /** Whether certainly no alarm is active: since 3.4, members report active alarms among their errors. */
-    public boolean excludesAlarms() {
+    public boolean isKnownAlarmFree() {
         return errors.isEmpty() && !isBefore34(version);
     }
 
@@ -65,7 +65,7 @@ public record MemberStatus(
      * even if nobody waits. A disk that reads less than 4 MiB a second is too slow for etcd. For 8 GiB, the largest
      * file that etcd is made for, this is 36 minutes.
      */
-    public Duration timeToReadAll() {
+    public Duration fullScanTimeout() {
         return Duration.ofMinutes(2).plusSeconds(dbSize / (4L << 20));
     }
 
@@ -73,7 +73,7 @@ public record MemberStatus(
      * The free disk space that a defragmentation needs: a second file with the pages in use, a tenth more because bbolt
      * grows files in steps, and the next segment of the WAL. etcd 3.3 does not report the size in use.
      */
-    public long spaceToDefragment() {
+    public long defragmentSpaceBytes() {
         long inUse = dbSizeInUse > 0 ? dbSizeInUse : dbSize;
         return inUse + inUse / 10 + WAL_SEGMENT_BYTES;
     }
@@ -82,14 +82,14 @@ public record MemberStatus(
      * Whether nothing has changed since an earlier status, and nothing is wrong: the same member, version, leader and
      * term.
      */
-    public boolean isUnchangedSince(MemberStatus earlier) {
-        return clusterId.equals(earlier.clusterId)
-                && memberId.equals(earlier.memberId)
-                && version.equals(earlier.version)
+    public boolean isUnchangedSince(MemberStatus previous) {
+        return clusterId.equals(previous.clusterId)
+                && memberId.equals(previous.memberId)
+                && version.equals(previous.version)
                 && !leader.isNone()
-                && leader.equals(earlier.leader)
-                && raftTerm == earlier.raftTerm
-                && learner == earlier.learner
+                && leader.equals(previous.leader)
+                && raftTerm == previous.raftTerm
+                && learner == previous.learner
                 && errors.isEmpty();
     }
 }

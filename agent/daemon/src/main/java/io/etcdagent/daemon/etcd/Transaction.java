@@ -41,56 +41,56 @@ public record Transaction(List<Comparison> comparisons, List<Write> writes) {
     }
 
     public Transaction ifCreatedAt(String key, long createRevision) {
-        return and(new Comparison(key, true, createRevision));
+        return withComparison(new Comparison(key, true, createRevision));
     }
 
     public Transaction ifModifiedAt(String key, long modRevision) {
-        return and(new Comparison(key, false, modRevision));
+        return withComparison(new Comparison(key, false, modRevision));
     }
 
     public Transaction put(String key, String value) {
-        return then(new Write(key, Optional.of(value), 0));
+        return withWrite(new Write(key, Optional.of(value), 0));
     }
 
     public Transaction put(String key, String value, LeaseId lease) {
-        return then(new Write(key, Optional.of(value), lease.value()));
+        return withWrite(new Write(key, Optional.of(value), lease.value()));
     }
 
     public Transaction delete(String key) {
-        return then(new Write(key, Optional.empty(), 0));
+        return withWrite(new Write(key, Optional.empty(), 0));
     }
 
-    private Transaction and(Comparison comparison) {
+    private Transaction withComparison(Comparison comparison) {
         return new Transaction(
                 Stream.concat(comparisons.stream(), Stream.of(comparison)).toList(), writes);
     }
 
-    private Transaction then(Write write) {
+    private Transaction withWrite(Write write) {
         return new Transaction(
                 comparisons, Stream.concat(writes.stream(), Stream.of(write)).toList());
     }
 
-    TxnRequest request() {
+    TxnRequest toRequest() {
         return TxnRequest.newBuilder()
-                .addAllCompare(comparisons.stream().map(Transaction::compare).toList())
-                .addAllSuccess(writes.stream().map(Transaction::operation).toList())
+                .addAllCompare(comparisons.stream().map(Transaction::toCompare).toList())
+                .addAllSuccess(writes.stream().map(Transaction::toRequestOp).toList())
                 .build();
     }
 
-    private static Compare compare(Comparison comparison) {
-        Compare.Builder equal = Compare.newBuilder()
+    private static Compare toCompare(Comparison comparison) {
+        Compare.Builder builder = Compare.newBuilder()
                 .setResult(Compare.CompareResult.EQUAL)
                 .setKey(ByteString.copyFromUtf8(comparison.key()));
         return comparison.created()
-                ? equal.setTarget(Compare.CompareTarget.CREATE)
+                ? builder.setTarget(Compare.CompareTarget.CREATE)
                         .setCreateRevision(comparison.revision())
                         .build()
-                : equal.setTarget(Compare.CompareTarget.MOD)
+                : builder.setTarget(Compare.CompareTarget.MOD)
                         .setModRevision(comparison.revision())
                         .build();
     }
 
-    private static RequestOp operation(Write write) {
+    private static RequestOp toRequestOp(Write write) {
         ByteString key = ByteString.copyFromUtf8(write.key());
         if (write.value().isEmpty()) {
             return RequestOp.newBuilder()

@@ -77,7 +77,7 @@ public record ConfiguredMember(String name, List<URI> peerUrls, Optional<MemberI
             return withoutUrl(list);
         }
         Member entry = atOurUrls.get(0);
-        if (entry.started() && !entry.name().equals(name)) {
+        if (entry.isStarted() && !entry.name().equals(name)) {
             return new Membership.Ambiguous(
                     "the peer URL of this node belongs to " + entry.label()
                             + ", but this node's etcd is configured with the name "

@@ -34,7 +34,7 @@ public final class DiskSpaceGate {
                     .toView(GateId.DISK_SPACE, true, overrides);
         }
         String label = cluster.label(status.get().memberId());
-        long required = status.get().spaceToDefragment();
+        long required = status.get().defragmentSpaceBytes();
         if (freeBytes.isEmpty()) {
             return unknown(label, required, "Check the file system of its data directory with df")
                     .retryWith(RetryOption.override(GateId.DISK_SPACE))
@@ -50,7 +50,7 @@ public final class DiskSpaceGate {
      */
     public static GateView checkForAlarmClearing(MemberObservation member, boolean isLocal, OptionalLong freeBytes) {
         String label = member.member().label();
-        long required = member.status().orElseThrow().spaceToDefragment();
+        long required = member.status().orElseThrow().defragmentSpaceBytes();
         String onItsHost = "On the host of " + member.member().name();
         String byHand =
                 "check df, then: etcdctl --endpoints " + member.endpoint().orElseThrow()

@@ -202,7 +202,7 @@ public final class RecoverGates {
         }
         Member entry = ((Membership.Listed) listing).member();
         return pass(
-                entry.started()
+                entry.isStarted()
                         ? "This node's member is " + entry.label() + "; it would be replaced."
                         : "This node is on the list as " + entry.id().hex()
                                 + (entry.learner() ? ", a learner that" : ", which")
@@ -282,7 +282,7 @@ public final class RecoverGates {
     private static GateResult noLearnerJoining(OtherMembers others) {
         return withRemedy(
                 StopGates.nobodyJoining(others.all().stream()
-                        .filter(member -> member.learner() || !member.started())
+                        .filter(member -> member.learner() || !member.isStarted())
                         .toList()),
                 SEE_STEPS);
     }

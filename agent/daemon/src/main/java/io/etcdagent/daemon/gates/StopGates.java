@@ -248,7 +248,7 @@ public final class StopGates {
     private static GateResult allMembersStarted(OtherMembers others) {
         List<Member> members = others.list().members();
         List<Member> unstarted =
-                members.stream().filter(member -> !member.started()).toList();
+                members.stream().filter(member -> !member.isStarted()).toList();
         return unstarted.isEmpty()
                 ? pass("All " + members.size() + " members have joined.")
                 : fail(

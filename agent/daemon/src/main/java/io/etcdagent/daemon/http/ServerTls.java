@@ -54,7 +54,7 @@ record ServerTls(SslContext context, X509TrustManager trustManager) {
                     .clientAuth(ClientAuth.REQUIRE)
                     .protocols(PROTOCOLS)
                     // HTTP/2 allows exactly the ciphers with AEAD and ECDHE.
-                    .ciphers(CipherOrder.cheapestFirst(Http2SecurityUtil.CIPHERS), SupportedCipherSuiteFilter.INSTANCE)
+                    .ciphers(CipherOrder.fastestFirst(Http2SecurityUtil.CIPHERS), SupportedCipherSuiteFilter.INSTANCE)
                     .sessionCacheSize(SESSION_CACHE_SIZE)
                     .sessionTimeout(SESSION_TIMEOUT_SECONDS)
                     .build();

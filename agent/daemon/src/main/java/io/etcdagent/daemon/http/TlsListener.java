@@ -3,7 +3,7 @@ package io.etcdagent.daemon.http;
 import io.etcdagent.daemon.time.Loop;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.daemon.tls.CertificateNames;
-import io.etcdagent.daemon.tls.RenewedFiles;
+import io.etcdagent.daemon.tls.FileReloader;
 import io.etcdagent.protocol.tls.TlsFilesException;
 import io.netty.bootstrap.ServerBootstrap;
 import io.netty.channel.Channel;
@@ -71,7 +71,7 @@ public final class TlsListener implements AutoCloseable {
     private final Settings settings;
     private final Limits limits;
     private final String address;
-    private final RenewedFiles<ServerTls> files;
+    private final FileReloader<ServerTls> files;
     private final Time time;
     private final EventLoopGroup eventLoops;
     private final ThreadPoolExecutor operatorPool;
@@ -157,7 +157,7 @@ public final class TlsListener implements AutoCloseable {
         this.settings = settings;
         this.limits = limits;
         this.address = NetUtil.toSocketAddressString(settings.address());
-        this.files = new RenewedFiles<>(
+        this.files = new FileReloader<>(
                 "The TLS listener's files",
                 settings.files().all(),
                 () -> ServerTls.read(settings.files()),
@@ -189,7 +189,7 @@ public final class TlsListener implements AutoCloseable {
     /** Checks the clients' certificates first, because that works even if the files or the address cannot be used. */
     private Duration poll() {
         connections.forEach(Connection::closeIfInvalid);
-        files.look();
+        files.reloadIfChanged();
         if (listener == null && files.latest().isPresent()) {
             bind();
         }
@@ -395,7 +395,7 @@ public final class TlsListener implements AutoCloseable {
 
     /** What is wrong with the listener now, in a sentence for operators; empty if nothing is. */
     public Optional<String> error() {
-        return files.fault()
+        return files.error()
                 .map(error -> files.latest().isPresent()
                         ? "The TLS listener keeps using its old files, because the new ones cannot be used: " + error
                                 + "."

@@ -75,6 +75,6 @@ public record Dependencies(
     }
 
     public EtcdConnection localMember() {
-        return connections.to(localEndpoint);
+        return connections.get(localEndpoint);
     }
 }

@@ -49,7 +49,7 @@ public record LocalNode(ClusterId cluster, MemberId member, String memberName, S
 
     private static Optional<MemberId> memberId(ConfiguredMember configured, MemberList list) {
         Optional<Member> entry = configured.findIn(list).entry();
-        return entry.filter(Member::started)
+        return entry.filter(Member::isStarted)
                 .map(Member::id)
                 .or(configured::lastKnownId)
                 .or(() -> entry.map(Member::id));

@@ -189,7 +189,7 @@ public final class SafeStop {
     }
 
     private void awaitConfirmation(MemberObservation next) throws OperationAbortedException, InterruptedException {
-        EtcdConnection witness = deps.connections().to(next.endpoint().orElseThrow());
+        EtcdConnection witness = deps.connections().get(next.endpoint().orElseThrow());
         Deadline deadline = deps.time().after(TRANSFER_TIMEOUT);
         String last = "it did not answer";
         while (!deadline.isExpired()) {

@@ -2,8 +2,8 @@ package io.etcdagent.daemon.preflight;
 
 import io.etcdagent.daemon.discovery.EtcdSettings;
 import io.etcdagent.daemon.discovery.SourcedValue;
-import io.etcdagent.daemon.etcd.CertificateFacts;
 import io.etcdagent.daemon.etcd.CertificateFile;
+import io.etcdagent.daemon.etcd.CertificateInfo;
 import io.etcdagent.daemon.etcd.UrlHost;
 import io.etcdagent.daemon.preflight.PreflightFinding.Kind;
 import io.etcdagent.daemon.tls.AgentPem;
@@ -97,7 +97,7 @@ final class CertificateCheck {
 
     private static void checkPeerServer(
             EtcdSettings settings, CertificateFile certificate, List<PreflightFinding> findings) {
-        CertificateFacts info = certificate.first().orElseThrow();
+        CertificateInfo info = certificate.first().orElseThrow();
         if (!info.serverAuthentication()) {
             findings.add(invalid(
                     "The peer certificate " + certificate.file()
@@ -109,7 +109,7 @@ final class CertificateCheck {
             return;
         }
         for (URI url : settings.urls("initial-advertise-peer-urls").value()) {
-            if (url.getScheme().equals("https") && !info.covers(UrlHost.of(url))) {
+            if (url.getScheme().equals("https") && !info.matchesHost(UrlHost.of(url))) {
                 findings.add(invalid(
                         "The peer certificate " + certificate.file() + " does not cover the peer URL " + url + ", only "
                                 + info.hosts() + ".",
@@ -135,7 +135,7 @@ final class CertificateCheck {
             KeyManagers.read(AgentPem.of(path.get()), AgentPem.of(key.get()));
             List<X509Certificate> chain = AgentPem.of(path.get()).certificates();
             CertificateFile certificate = CertificateFile.read(path.get());
-            Optional<CertificateFacts> info = certificate.first();
+            Optional<CertificateInfo> info = certificate.first();
             if (info.isPresent() && !isValid(info.get(), now)) {
                 findings.add(invalid(
                         "The certificate " + path.get() + " is only valid from "
@@ -184,7 +184,7 @@ final class CertificateCheck {
         }
     }
 
-    private static boolean isValid(CertificateFacts info, Instant now) {
+    private static boolean isValid(CertificateInfo info, Instant now) {
         return !now.isBefore(info.notBefore()) && !now.isAfter(info.notAfter());
     }
 

@@ -152,8 +152,8 @@ final class DataCheck {
         return settings.get("initial-cluster-state").orElseThrow().value().equals("existing")
                 && !cluster.isListStale()
                 && members(cluster)
-                        .anyMatch(member ->
-                                !member.started() && member.peerUrls().stream().anyMatch(urls::contains));
+                        .anyMatch(member -> !member.isStarted()
+                                && member.peerUrls().stream().anyMatch(urls::contains));
     }
 
     private static Stream<Member> members(ClusterView cluster) {

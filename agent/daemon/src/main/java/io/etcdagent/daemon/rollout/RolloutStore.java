@@ -165,7 +165,7 @@ public final class RolloutStore {
     /** The current leader; empty if there is none or no member answers. */
     Optional<MemberId> leader() {
         try {
-            return Optional.of(etcd.ask(STATUS_TIME, (member, deadline) -> member.status(deadline))
+            return Optional.of(etcd.call(STATUS_TIME, (member, deadline) -> member.status(deadline))
                             .leader())
                     .filter(leader -> !leader.isNone());
         } catch (EtcdException e) {
@@ -180,7 +180,7 @@ public final class RolloutStore {
     MemberList members() throws CoordinationException {
         return CoordinationException.call(
                 "the cluster's members cannot be compared with those of the rollout",
-                () -> etcd.ask(callTime, (member, deadline) -> {
+                () -> etcd.call(callTime, (member, deadline) -> {
                     member.linearizableRead(deadline);
                     return member.members(deadline);
                 }));

@@ -39,18 +39,18 @@ public final class CertificateNames {
      * decide about access by this name, so it must not be ambiguous.
      */
     public static Optional<String> commonName(X509Certificate certificate) {
-        List<Object> found = new ArrayList<>();
+        List<Object> values = new ArrayList<>();
         try {
             for (Rdn part : new LdapName(certificate.getSubjectX500Principal().getName()).getRdns()) {
                 Attribute attribute = part.toAttributes().get("CN");
                 if (attribute != null) {
-                    found.addAll(Collections.list(attribute.getAll()));
+                    values.addAll(Collections.list(attribute.getAll()));
                 }
             }
         } catch (NamingException e) {
             return Optional.empty();
         }
-        return found.size() == 1 && found.get(0) instanceof String name ? Optional.of(name) : Optional.empty();
+        return values.size() == 1 && values.get(0) instanceof String name ? Optional.of(name) : Optional.empty();
     }
 
     /**
@@ -62,9 +62,9 @@ public final class CertificateNames {
         if (kind == Kind.CN) {
             return commonName(certificate).stream().toList();
         }
-        Collection<List<?>> all = certificate.getSubjectAlternativeNames();
+        Collection<List<?>> alternativeNames = certificate.getSubjectAlternativeNames();
         List<String> names = new ArrayList<>();
-        for (List<?> name : all == null ? List.<List<?>>of() : all) {
+        for (List<?> name : alternativeNames == null ? List.<List<?>>of() : alternativeNames) {
             if (name.get(0) instanceof Integer tag && tag == kind.tag && name.get(1) instanceof String text) {
                 names.add(text);
             }

@@ -13,7 +13,7 @@ public final class CipherOrder {
 
     private CipherOrder() {}
 
-    public static List<String> cheapestFirst(Collection<String> suites) {
+    public static List<String> fastestFirst(Collection<String> suites) {
         return suites.stream()
                 .sorted(Comparator.comparing(suite -> !suite.contains("CHACHA20")))
                 .toList();

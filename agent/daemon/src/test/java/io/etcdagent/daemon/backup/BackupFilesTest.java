@@ -85,8 +85,8 @@ class BackupFilesTest {
                         new MemberList(new ClusterId(1), List.of(new Member(id, "m1", List.of(), List.of(), false)));
                     case "snapshot" -> {
                         SnapshotReceiver to = (SnapshotReceiver) arguments[0];
-                        to.take(ByteBuffer.wrap(database), 0);
-                        to.take(
+                        to.accept(ByteBuffer.wrap(database), 0);
+                        to.accept(
                                 ByteBuffer.wrap(
                                         MessageDigest.getInstance("SHA-256").digest(database)),
                                 0);

@@ -6,8 +6,8 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.checks.NodeMeasurements.DiskSpace;
 import io.etcdagent.daemon.checks.NodeMonitor.Sources;
-import io.etcdagent.daemon.etcd.CertificateFacts;
 import io.etcdagent.daemon.etcd.CertificateFile;
+import io.etcdagent.daemon.etcd.CertificateInfo;
 import io.etcdagent.daemon.etcd.EtcdConnection;
 import io.etcdagent.daemon.etcd.EtcdHttp;
 import io.etcdagent.daemon.etcd.TlsFiles;
@@ -47,7 +47,7 @@ class NodeMonitorIT {
         try (LocalCluster cluster = LocalCluster.plain(1, List.of("--unsafe-no-fsync=false"));
                 TestConnections connections = TestConnections.plain()) {
             URI endpoint = cluster.member(0).clientUrl();
-            EtcdConnection etcd = connections.to(endpoint);
+            EtcdConnection etcd = connections.get(endpoint);
             NodeMonitor monitor =
                     monitor(new Sources(List.of(NOBODY, endpoint), OptionalLong.of(1), List.of(), List.of()), () -> 0);
 
@@ -116,10 +116,10 @@ class NodeMonitorIT {
         assertEquals(
                 List.of("CN=test authority", "CN=test authority"),
                 files.get(0).certificates().stream()
-                        .map(CertificateFacts::subject)
+                        .map(CertificateInfo::subject)
                         .toList());
         assertEquals("CN=own", files.get(1).certificates().get(0).subject());
-        assertTrue(files.get(2).failure().isPresent());
+        assertTrue(files.get(2).readError().isPresent());
     }
 
     @Test

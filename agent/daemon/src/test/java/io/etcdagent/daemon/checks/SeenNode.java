@@ -3,8 +3,8 @@ package io.etcdagent.daemon.checks;
 import io.etcdagent.daemon.checks.EtcdMetrics.Histogram;
 import io.etcdagent.daemon.checks.EtcdMetrics.Histogram.Bucket;
 import io.etcdagent.daemon.checks.NodeMeasurements.DiskSpace;
-import io.etcdagent.daemon.etcd.CertificateFacts;
 import io.etcdagent.daemon.etcd.CertificateFile;
+import io.etcdagent.daemon.etcd.CertificateInfo;
 import io.etcdagent.daemon.testing.SampleCluster;
 import io.etcdagent.protocol.HealthReport.CheckView;
 import java.nio.file.Path;
@@ -83,9 +83,9 @@ final class SeenNode {
     }
 
     private SeenNode file(String name, boolean authorities, Duration... left) {
-        List<CertificateFacts> found = new ArrayList<>();
+        List<CertificateInfo> found = new ArrayList<>();
         for (Duration each : left) {
-            found.add(new CertificateFacts(
+            found.add(new CertificateInfo(
                     "CN=" + found.size(), authorities, Instant.EPOCH, NOW.plus(each), List.of(), true, true));
         }
         certificates.add(new CertificateFile(Path.of("/pki", name), found, Optional.empty()));

@@ -3,7 +3,7 @@ package io.etcdagent.daemon.cluster;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 
-import io.etcdagent.daemon.etcd.CurrentTls;
+import io.etcdagent.daemon.etcd.ClientTls;
 import io.etcdagent.daemon.etcd.TlsFailure;
 import io.etcdagent.daemon.etcd.TlsFiles;
 import io.etcdagent.daemon.testing.TestConnections;
@@ -78,7 +78,7 @@ class NewConnectionProbeIT {
 
     /** The rejection races with the end of the client's handshake, and one missed would let a restart through. */
     private void assertEveryProbeIsRejected(ClusterView view, TestCertificates ca) throws InterruptedException {
-        Optional<CurrentTls> tls = Optional.of(new CurrentTls(files(ca), System::nanoTime));
+        Optional<ClientTls> tls = Optional.of(new ClientTls(files(ca), System::nanoTime));
         try (TestConnections connections = TestConnections.plain()) {
             for (int i = 0; i < 20; i++) {
                 NewConnectionProbe probe = new NewConnectionProbe(connections, tls, tls, executor, new SystemTime());
@@ -102,7 +102,7 @@ class NewConnectionProbeIT {
     /** Observes over the established connections, and makes the new ones with a certificate of that CA. */
     private ClusterView await(TestObserver observer, TestCertificates ca, Predicate<ClusterView> expected) {
         TlsFiles files = files(ca);
-        Optional<CurrentTls> tls = Optional.of(new CurrentTls(files, System::nanoTime));
+        Optional<ClientTls> tls = Optional.of(new ClientTls(files, System::nanoTime));
         try (TestConnections connections = TestConnections.tls(files)) {
             NewConnectionProbe probe = new NewConnectionProbe(connections, tls, tls, executor, new SystemTime());
             return Await.until(

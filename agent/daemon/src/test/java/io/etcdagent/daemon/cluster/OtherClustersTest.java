@@ -37,7 +37,7 @@ class OtherClustersTest {
         MemberList other = new MemberList(new ClusterId(0x1f), List.of(SampleCluster.member(2, name, false)));
         EtcdConnections connections = new EtcdConnections() {
             @Override
-            public EtcdConnection to(URI endpoint) {
+            public EtcdConnection get(URI endpoint) {
                 return (EtcdConnection) Proxy.newProxyInstance(
                         EtcdConnection.class.getClassLoader(),
                         new Class<?>[] {EtcdConnection.class},
@@ -139,7 +139,7 @@ class OtherClustersTest {
     private OtherClusters withMemberLists(SampleCluster sample, Function<URI, MemberList> lists) {
         EtcdConnections connections = new EtcdConnections() {
             @Override
-            public EtcdConnection to(URI endpoint) {
+            public EtcdConnection get(URI endpoint) {
                 return (EtcdConnection) Proxy.newProxyInstance(
                         EtcdConnection.class.getClassLoader(),
                         new Class<?>[] {EtcdConnection.class},

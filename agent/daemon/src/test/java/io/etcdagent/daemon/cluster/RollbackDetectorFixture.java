@@ -53,7 +53,7 @@ final class RollbackDetectorFixture implements AutoCloseable {
         this.logOffset = logAvailable ? 0 : Long.MAX_VALUE;
         observer = TestObserver.member(endpointMember, directory);
         etcd = new EtcdFailover(
-                () -> endpoints.stream().<EtcdConnection>map(connections::to).toList(),
+                () -> endpoints.stream().<EtcdConnection>map(connections::get).toList(),
                 Duration.ofSeconds(2),
                 System::nanoTime);
         file = directory.resolve("high-water.json");

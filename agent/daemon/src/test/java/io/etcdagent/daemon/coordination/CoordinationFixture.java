@@ -42,7 +42,7 @@ final class CoordinationFixture implements AutoCloseable {
 
     EtcdFailover etcd(List<URI> endpoints) {
         return new EtcdFailover(
-                () -> endpoints.stream().<EtcdConnection>map(connections::to).toList(),
+                () -> endpoints.stream().<EtcdConnection>map(connections::get).toList(),
                 Duration.ofSeconds(10),
                 System::nanoTime);
     }

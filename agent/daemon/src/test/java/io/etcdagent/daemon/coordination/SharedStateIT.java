@@ -148,7 +148,7 @@ final class SharedStateIT {
         Await.until("what was read is kept", TIMEOUT, this::readWithoutEtcd, "one"::equals);
         RecordedWatch first = watches.get(0);
 
-        first.listener().ended(new EtcdException(EtcdException.Kind.UNREACHABLE, "ended by a test"));
+        first.listener().onError(new EtcdException(EtcdException.Kind.UNREACHABLE, "ended by a test"));
 
         Await.until("another watch is begun", TIMEOUT, () -> watches.size() > 1);
         assertNotEquals(first.member(), watches.get(1).member());

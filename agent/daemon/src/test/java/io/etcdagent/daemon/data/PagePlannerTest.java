@@ -47,7 +47,7 @@ class PagePlannerTest {
 
     private static PagePlanner newPlanner(byte[] prefix, PageSizes sizes) {
         byte[] from = prefix.length == 0 ? PagePlanner.ZERO : prefix;
-        return new PagePlanner(from, KeyPage.endOf(prefix), sizes);
+        return new PagePlanner(from, KeyPage.prefixEnd(prefix), sizes);
     }
 
     private static NavigableSet<byte[]> range(NavigableSet<byte[]> store, byte[] from, byte[] end) {

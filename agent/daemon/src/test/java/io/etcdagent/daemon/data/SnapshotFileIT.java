@@ -137,25 +137,25 @@ class SnapshotFileIT {
     void take_missingOrExtraBytes_isRejected() throws IOException {
         assertRejected("is not valid and was deleted: it has ", receiver -> (bytes, remaining) -> {
             if (remaining > 0) {
-                receiver.take(bytes, remaining);
+                receiver.accept(bytes, remaining);
             }
         });
         assertRejected("plus the 32 of their SHA-256", receiver -> (bytes, remaining) -> {
             if (bytes.remaining() != 32) {
-                receiver.take(bytes, remaining);
+                receiver.accept(bytes, remaining);
             }
         });
         assertRejected("it has ", receiver -> (bytes, remaining) -> {
             int length = bytes.remaining();
-            receiver.take(bytes, remaining);
+            receiver.accept(bytes, remaining);
             if (length == 32) {
-                receiver.take(ByteBuffer.wrap(new byte[] {1}), 0);
+                receiver.accept(ByteBuffer.wrap(new byte[] {1}), 0);
             }
         });
         int[] chunks = {0};
         assertRejected("bytes are still to come, after", receiver -> (bytes, remaining) -> {
             if (++chunks[0] != 3) {
-                receiver.take(bytes, remaining);
+                receiver.accept(bytes, remaining);
             }
         });
         assertEquals(4, chunks[0], "it is refused when the third part is missed");
@@ -169,14 +169,14 @@ class SnapshotFileIT {
             if (++chunks[0] == 5) {
                 copy.put(100, (byte) (copy.get(100) ^ 4));
             }
-            receiver.take(copy, remaining);
+            receiver.accept(copy, remaining);
         });
         assertRejected("its SHA-256 is ", receiver -> (bytes, remaining) -> {
             ByteBuffer copy = ByteBuffer.allocate(bytes.remaining()).put(bytes).flip();
             if (copy.remaining() == 32) {
                 copy.put(31, (byte) (copy.get(31) ^ 4));
             }
-            receiver.take(copy, remaining);
+            receiver.accept(copy, remaining);
         });
     }
 
@@ -198,8 +198,8 @@ class SnapshotFileIT {
                 sent[0] = true;
                 ByteBuffer first = content.map(ByteBuffer::wrap).orElse(bytes);
                 digest.update(first.duplicate());
-                receiver.take(first, 0);
-                receiver.take(ByteBuffer.wrap(digest.digest()), 0);
+                receiver.accept(first, 0);
+                receiver.accept(ByteBuffer.wrap(digest.digest()), 0);
             }
         };
     }

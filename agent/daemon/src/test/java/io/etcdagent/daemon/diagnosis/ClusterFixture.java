@@ -185,7 +185,7 @@ final class ClusterFixture implements AutoCloseable {
                         this::observe,
                         this::discoverMember,
                         Optional::empty,
-                        new DiskReader(LockTable.ofKernel(), System::nanoTime),
+                        new DiskReader(LockTable.system(), System::nanoTime),
                         Map::of)
                 .get();
     }

@@ -15,7 +15,7 @@ import io.etcdagent.daemon.testing.TestUnit;
 import io.etcdagent.daemon.unit.EtcdUnit;
 import io.etcdagent.daemon.unit.UnitState;
 import io.etcdagent.daemon.unit.UnitState.ActiveState;
-import io.etcdagent.datadir.testing.WalFiles;
+import io.etcdagent.datadir.testing.WalWriter;
 import io.etcdagent.datadir.wal.LockTable;
 import io.etcdagent.datadir.wal.WalSummary;
 import io.etcdagent.protocol.DiagnosisReport;
@@ -76,7 +76,7 @@ final class DiskReaderTest {
     // ---- what the names of the files show ----
 
     private static DiskEvidence read(Path data) {
-        return new DiskReader(LockTable.ofKernel(), System::nanoTime).read(member(data), false, false);
+        return new DiskReader(LockTable.system(), System::nanoTime).read(member(data), false, false);
     }
 
     @Test
@@ -119,7 +119,7 @@ final class DiskReaderTest {
     /** Writes a log with committed entries of one term. */
     private void writeWal(MemberId member, ClusterId cluster) throws IOException {
         Files.createDirectories(directory.resolve("member/snap"));
-        WalFiles wal = new WalFiles(directory.resolve("member/wal"), member.value(), cluster.value());
+        WalWriter wal = new WalWriter(directory.resolve("member/wal"), member.value(), cluster.value());
         for (int index = 1; index <= LAST_INDEX; index++) {
             wal.put(index, TERM, "key" + index).state(TERM, member.value(), index);
         }
@@ -148,7 +148,7 @@ final class DiskReaderTest {
                         evidence::observation,
                         () -> Optional.of(member(directory)),
                         Optional::empty,
-                        new DiskReader(LockTable.ofKernel(), System::nanoTime),
+                        new DiskReader(LockTable.system(), System::nanoTime),
                         evidence::highWaterMarks)
                 .get();
     }
@@ -264,7 +264,7 @@ final class DiskReaderTest {
                         evidence::observation,
                         () -> Optional.of(member),
                         Optional::empty,
-                        new DiskReader(LockTable.ofKernel(), System::nanoTime),
+                        new DiskReader(LockTable.system(), System::nanoTime),
                         Map::of)
                 .get();
     }
@@ -375,7 +375,7 @@ final class DiskReaderTest {
     @Test
     void read_modeChanged_invalidatesCache() throws IOException {
         writeWal();
-        DiskReader reader = new DiskReader(LockTable.ofKernel(), System::nanoTime);
+        DiskReader reader = new DiskReader(LockTable.system(), System::nanoTime);
         WalSummary before = readWal(reader).wal().orElseThrow();
         assertSame(before, readWal(reader).wal().orElseThrow());
         changeMode();
@@ -396,7 +396,7 @@ final class DiskReaderTest {
     void read_timeout_isNotCached() throws IOException {
         writeWal();
         long[] clock = {0, Duration.ofHours(1).toNanos()};
-        DiskReader reader = new DiskReader(LockTable.ofKernel(), () -> clock[0] += clock[1]);
+        DiskReader reader = new DiskReader(LockTable.system(), () -> clock[0] += clock[1]);
         assertWalError("was not read to its end", reader);
         clock[1] = 0;
         assertTrue(readWal(reader).wal().isPresent());
@@ -405,7 +405,7 @@ final class DiskReaderTest {
     @Test
     void read_walChangedOrLockedMidRead_reportsError() throws IOException {
         writeWal();
-        DiskReader changed = new DiskReader(LockTable.ofKernel(), () -> runMidRead(this::changeMode));
+        DiskReader changed = new DiskReader(LockTable.system(), () -> runMidRead(this::changeMode));
         assertWalError("it changed while it was read", changed);
         assertTrue(readWal(changed).wal().isPresent());
 

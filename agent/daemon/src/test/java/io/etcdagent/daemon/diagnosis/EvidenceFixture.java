@@ -7,8 +7,8 @@ import io.etcdagent.daemon.cluster.UnitHistory.LastOperation;
 import io.etcdagent.daemon.diagnosis.DiskEvidence.DirectoryState;
 import io.etcdagent.daemon.discovery.EtcdSettings;
 import io.etcdagent.daemon.discovery.LocalMember;
-import io.etcdagent.daemon.etcd.CertificateFacts;
 import io.etcdagent.daemon.etcd.CertificateFile;
+import io.etcdagent.daemon.etcd.CertificateInfo;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.testing.SampleCluster;
 import io.etcdagent.daemon.unit.ManualCommands;
@@ -39,7 +39,7 @@ final class EvidenceFixture {
     private Optional<String> unitFailure = Optional.empty();
     private Optional<DiskEvidence> disk =
             Optional.of(disk(DirectoryState.NOT_EMPTY, 3, OptionalLong.of(100), AMPLE_FREE_BYTES));
-    private Optional<CertificateFacts> certificate = Optional.empty();
+    private Optional<CertificateInfo> certificate = Optional.empty();
     private Optional<LastOperation> lastOperation = Optional.empty();
     private Map<MemberId, Mark> marks = Map.of();
     private final Map<String, String> values = new HashMap<>(Map.of(
@@ -118,7 +118,7 @@ final class EvidenceFixture {
 
     EvidenceFixture certificate(Instant notAfter) {
         certificate = Optional.of(
-                new CertificateFacts("CN=m1", false, NOW.minus(Duration.ofDays(365)), notAfter, List.of(), true, true));
+                new CertificateInfo("CN=m1", false, NOW.minus(Duration.ofDays(365)), notAfter, List.of(), true, true));
         return this;
     }
 

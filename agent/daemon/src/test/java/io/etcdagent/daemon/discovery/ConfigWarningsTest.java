@@ -4,8 +4,8 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.discovery.ConfigWarnings.ConfigProblem;
-import io.etcdagent.daemon.etcd.CertificateFacts;
 import io.etcdagent.daemon.etcd.CertificateFile;
+import io.etcdagent.daemon.etcd.CertificateInfo;
 import java.net.URI;
 import java.nio.file.Path;
 import java.time.Instant;
@@ -141,7 +141,7 @@ class ConfigWarningsTest {
 
     private static CertificateFile certificate(
             String from, String to, boolean server, boolean client, String... hosts) {
-        CertificateFacts info = new CertificateFacts(
+        CertificateInfo info = new CertificateInfo(
                 "CN=node1",
                 false,
                 Instant.parse(from + "T00:00:00Z"),
@@ -201,8 +201,8 @@ class ConfigWarningsTest {
         assertOnly(true, "set ETCD_AGENT_LISTEN_CERT", ConfigWarnings.checkListenerCertificate(clientOnly, NOW));
     }
 
-    private static CertificateFacts authority(String name, String from, String to) {
-        return new CertificateFacts(
+    private static CertificateInfo authority(String name, String from, String to) {
+        return new CertificateInfo(
                 "CN=" + name,
                 true,
                 Instant.parse(from + "T00:00:00Z"),
@@ -212,11 +212,11 @@ class ConfigWarningsTest {
                 true);
     }
 
-    private static final CertificateFacts VALID = authority("good", "2026-01-01", "2036-01-01");
-    private static final CertificateFacts EXPIRED = authority("old", "2016-01-01", "2026-11-24");
-    private static final CertificateFacts FUTURE = authority("next", "2026-11-26", "2036-01-01");
+    private static final CertificateInfo VALID = authority("good", "2026-01-01", "2036-01-01");
+    private static final CertificateInfo EXPIRED = authority("old", "2016-01-01", "2026-11-24");
+    private static final CertificateInfo FUTURE = authority("next", "2026-11-26", "2036-01-01");
 
-    private static List<ConfigProblem> checkAuthorities(CertificateFacts... authorities) {
+    private static List<ConfigProblem> checkAuthorities(CertificateInfo... authorities) {
         return ConfigWarnings.checkAuthorities(
                 new CertificateFile(Path.of("/pki/ca.pem"), List.of(authorities), Optional.empty()), NOW);
     }

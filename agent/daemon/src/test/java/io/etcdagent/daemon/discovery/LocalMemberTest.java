@@ -2,8 +2,8 @@ package io.etcdagent.daemon.discovery;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
-import io.etcdagent.daemon.etcd.CertificateFacts;
 import io.etcdagent.daemon.etcd.CertificateFile;
+import io.etcdagent.daemon.etcd.CertificateInfo;
 import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberId;
 import java.net.URI;
@@ -42,7 +42,7 @@ class LocalMemberTest {
     }
 
     private void certificate(String file, boolean clientAuthentication, String... hosts) {
-        CertificateFacts info = new CertificateFacts(
+        CertificateInfo info = new CertificateInfo(
                 "CN=node1",
                 false,
                 NOW.minusSeconds(1),

@@ -30,7 +30,7 @@ import org.junit.jupiter.api.io.TempDir;
 /** Uses a real etcd with authentication. */
 class AuthenticationIT {
 
-    private static final Duration DEADLINE = Duration.ofSeconds(10);
+    private static final Duration TIMEOUT = Duration.ofSeconds(10);
     private static final String KEY = "/etcd-agent/disruption";
 
     @TempDir
@@ -59,7 +59,7 @@ class AuthenticationIT {
     private static void restart() {
         member().stop();
         member().start();
-        cluster.awaitHealthy(DEADLINE);
+        cluster.awaitHealthy(TIMEOUT);
     }
 
     /** Creates the user root with the password "top", and turns authentication on. */
@@ -69,11 +69,11 @@ class AuthenticationIT {
         etcdctl(member, options, "auth", "enable");
     }
 
-    private static void etcdctl(EtcdProcess member, List<String> options, String... words) {
+    private static void etcdctl(EtcdProcess member, List<String> options, String... arguments) {
         List<String> command = new ArrayList<>(List.of(
                 "env", "ETCDCTL_API=3", EtcdBinaries.etcdctl().toString(), "--endpoints=" + member.clientUrl()));
         command.addAll(options);
-        command.addAll(List.of(words));
+        command.addAll(List.of(arguments));
         Commands.run(command);
     }
 
@@ -83,45 +83,45 @@ class AuthenticationIT {
         return new EtcdLogin(user, file);
     }
 
-    private static EtcdException refused(EtcdConnection connection) {
-        EtcdException refused = assertThrows(EtcdException.class, () -> connection.get(KEY, DEADLINE));
-        assertEquals(Kind.PERMISSION_DENIED, refused.kind(), refused.getMessage());
-        return refused;
+    private static EtcdException assertDenied(EtcdConnection connection) {
+        EtcdException e = assertThrows(EtcdException.class, () -> connection.get(KEY, TIMEOUT));
+        assertEquals(Kind.PERMISSION_DENIED, e.kind(), e.getMessage());
+        return e;
     }
 
     /** Runs the commands that an error message recommends. */
-    private static void follow(EtcdProcess member, String message, String start, List<String> options) {
-        String commands = message.substring(message.indexOf(start) + start.length());
+    private static void runSuggestedCommands(EtcdProcess member, String message, String marker, List<String> options) {
+        String commands = message.substring(message.indexOf(marker) + marker.length());
         for (String command : commands.split("; ", -1)) {
             if (command.startsWith("etcdctl ")) {
-                List<String> words =
+                List<String> arguments =
                         new ArrayList<>(Arrays.asList(command.substring(8).split(" ", -1)));
                 // Pass the password as an argument, because nobody answers the prompt.
-                if (words.subList(0, 2).equals(List.of("user", "add")) && words.size() == 3) {
-                    words.set(2, words.get(2) + ":secret");
+                if (arguments.subList(0, 2).equals(List.of("user", "add")) && arguments.size() == 3) {
+                    arguments.set(2, arguments.get(2) + ":secret");
                 }
-                etcdctl(member, options, words.toArray(String[]::new));
+                etcdctl(member, options, arguments.toArray(String[]::new));
             }
         }
     }
 
     @Test
-    void withoutAUserItIsSaidHowToMakeOneAndThenItWorks() throws Exception {
-        try (TestConnections nobody = TestConnections.plain()) {
-            EtcdConnection connection = nobody.to(member());
+    void call_noUser_printsWorkingSetupCommands() throws Exception {
+        try (TestConnections anonymous = TestConnections.plain()) {
+            EtcdConnection connection = anonymous.to(member());
             // Calls that need no user work without one.
-            connection.status(DEADLINE);
-            connection.members(DEADLINE);
-            connection.alarms(DEADLINE);
-            connection.linearizableRead(DEADLINE);
+            connection.status(TIMEOUT);
+            connection.members(TIMEOUT);
+            connection.alarms(TIMEOUT);
+            connection.linearizableRead(TIMEOUT);
 
-            String message = refused(connection).getMessage();
+            String message = assertDenied(connection).getMessage();
             assertTrue(message.contains("\"get " + KEY + "\" was refused: etcdserver: user name is empty"), message);
             assertTrue(message.contains("ETCD_AGENT_ETCD_USER=etcd-agent"), message);
-            follow(member(), message, "Create one: ", AS_ROOT);
+            runSuggestedCommands(member(), message, "Create one: ", AS_ROOT);
         }
         try (TestConnections agent = TestConnections.plain(login("etcd-agent", "secret"))) {
-            makeEveryKindOfCall(agent.to(member()));
+            assertAllCallsSucceed(agent.to(member()));
         }
         deleteUserAndRole("etcd-agent");
     }
@@ -132,95 +132,95 @@ class AuthenticationIT {
     }
 
     @Test
-    void missingPermissionIsNamedWithTheCommandsThatGrantIt() throws Exception {
+    void call_missingPermission_printsWorkingGrantCommands() throws Exception {
         etcdctl(member(), AS_ROOT, "user", "add", "watchman:secret");
         try (TestConnections agent = TestConnections.plain(login("watchman", "secret"))) {
-            String message = refused(agent.to(member())).getMessage();
+            String message = assertDenied(agent.to(member())).getMessage();
             // The user exists already.
-            follow(member(), message.replace("etcdctl user add watchman; ", ""), "Grant it: ", AS_ROOT);
+            runSuggestedCommands(member(), message.replace("etcdctl user add watchman; ", ""), "Grant it: ", AS_ROOT);
 
-            makeEveryKindOfCall(agent.to(member()));
+            assertAllCallsSucceed(agent.to(member()));
         }
         deleteUserAndRole("watchman");
     }
 
-    private static void makeEveryKindOfCall(EtcdConnection connection) throws EtcdException {
-        connection.get(KEY, DEADLINE);
-        LeaseId lease = connection.grantLease(Duration.ofSeconds(30), DEADLINE);
+    private static void assertAllCallsSucceed(EtcdConnection connection) throws EtcdException {
+        connection.get(KEY, TIMEOUT);
+        LeaseId lease = connection.grantLease(Duration.ofSeconds(30), TIMEOUT);
         assertTrue(connection
-                .commit(Transaction.begin().put("/etcd-agent/a", "b", lease), DEADLINE)
+                .commit(Transaction.begin().put("/etcd-agent/a", "b", lease), TIMEOUT)
                 .succeeded());
-        connection.keepAlive(lease, DEADLINE);
-        assertEquals(1, connection.list("/etcd-agent/", DEADLINE).size());
-        connection.revokeLease(lease, DEADLINE);
-        assertEquals(0, connection.list("/etcd-agent/", DEADLINE).size());
-        connection.members(DEADLINE);
-        connection.status(DEADLINE);
-        connection.alarms(DEADLINE);
-        connection.linearizableRead(DEADLINE);
+        connection.keepAlive(lease, TIMEOUT);
+        assertEquals(1, connection.list("/etcd-agent/", TIMEOUT).size());
+        connection.revokeLease(lease, TIMEOUT);
+        assertEquals(0, connection.list("/etcd-agent/", TIMEOUT).size());
+        connection.members(TIMEOUT);
+        connection.status(TIMEOUT);
+        connection.alarms(TIMEOUT);
+        connection.linearizableRead(TIMEOUT);
     }
 
     /** etcd keeps simple tokens only in memory, so it forgets them when it restarts. */
     @Test
-    void tokenThatEtcdForgotIsGotAnewForWatchesAndCalls() throws Exception {
-        RecordedWatch before = new RecordedWatch();
-        try (TestConnections watching = TestConnections.plain(login("root", "top"));
-                TestConnections calling = TestConnections.plain(login("root", "top"))) {
-            calling.to(member()).get(KEY, DEADLINE);
-            EtcdConnection connection = watching.to(member());
-            connection.get(KEY, DEADLINE);
-            connection.watch("/etcd-agent/", before);
-            before.awaitStart();
+    void callAndWatch_tokenLostInRestart_logInAgain() throws Exception {
+        RecordingWatchListener oldWatch = new RecordingWatchListener();
+        try (TestConnections watchConnections = TestConnections.plain(login("root", "top"));
+                TestConnections callConnections = TestConnections.plain(login("root", "top"))) {
+            callConnections.to(member()).get(KEY, TIMEOUT);
+            EtcdConnection connection = watchConnections.to(member());
+            connection.get(KEY, TIMEOUT);
+            connection.watch("/etcd-agent/", oldWatch);
+            oldWatch.awaitStart();
 
             restart();
-            before.awaitEnd(DEADLINE);
+            oldWatch.awaitError(TIMEOUT);
             // A watch with the old token ends at once, and makes the next one log in.
-            RecordedWatch again = Await.until(
+            RecordingWatchListener newWatch = Await.until(
                     "a watch is in place again",
-                    DEADLINE,
+                    TIMEOUT,
                     () -> {
-                        RecordedWatch next = new RecordedWatch();
+                        RecordingWatchListener next = new RecordingWatchListener();
                         connection.watch("/etcd-agent/", next);
                         Await.until(
                                 "it begins or ends",
-                                DEADLINE,
-                                () -> next.hasStarted() || !next.ends().isEmpty());
+                                TIMEOUT,
+                                () -> next.hasStarted() || !next.errors().isEmpty());
                         return next;
                     },
-                    RecordedWatch::hasStarted);
-            calling.to(member()).commit(Transaction.begin().put(KEY, "x"), DEADLINE);
-            again.awaitChanges(1);
-            connection.commit(Transaction.begin().delete(KEY), DEADLINE);
+                    RecordingWatchListener::hasStarted);
+            callConnections.to(member()).commit(Transaction.begin().put(KEY, "x"), TIMEOUT);
+            newWatch.awaitChanges(1);
+            connection.commit(Transaction.begin().delete(KEY), TIMEOUT);
         }
     }
 
     @Test
-    void wrongPasswordIsNamedWithItsFile() throws Exception {
-        EtcdLogin wrong = login("root", "bottom");
-        try (TestConnections root = TestConnections.plain(wrong)) {
-            String message = refused(root.to(member())).getMessage();
-            assertTrue(message.contains("The password in " + wrong.passwordFile() + " is wrong for"), message);
+    void call_wrongPassword_namesPasswordFile() throws Exception {
+        EtcdLogin wrongLogin = login("root", "bottom");
+        try (TestConnections root = TestConnections.plain(wrongLogin)) {
+            String message = assertDenied(root.to(member())).getMessage();
+            assertTrue(message.contains("The password in " + wrongLogin.passwordFile() + " is wrong for"), message);
             // The password file is read for each login.
             login("root", "top");
-            root.to(member()).get(KEY, DEADLINE);
+            root.to(member()).get(KEY, TIMEOUT);
         }
     }
 
     @Test
-    void passwordThatEverybodyMayReadIsNotUsed() throws Exception {
-        EtcdLogin open = login("root", "top");
-        Files.setPosixFilePermissions(open.passwordFile(), PosixFilePermissions.fromString("rw-r--r--"));
-        try (TestConnections root = TestConnections.plain(open)) {
-            String message = refused(root.to(member())).getMessage();
-            assertTrue(message.contains("chmod o-rwx " + open.passwordFile()), message);
+    void login_worldReadablePasswordFile_isRejected() throws Exception {
+        EtcdLogin exposedLogin = login("root", "top");
+        Files.setPosixFilePermissions(exposedLogin.passwordFile(), PosixFilePermissions.fromString("rw-r--r--"));
+        try (TestConnections root = TestConnections.plain(exposedLogin)) {
+            String message = assertDenied(root.to(member())).getMessage();
+            assertTrue(message.contains("chmod o-rwx " + exposedLogin.passwordFile()), message);
         }
-        assertTrue(open.fault().isPresent());
-        Files.delete(open.passwordFile());
-        assertTrue(open.fault().orElse("").contains("no such file"), open.fault()::toString);
+        assertTrue(exposedLogin.error().isPresent());
+        Files.delete(exposedLogin.passwordFile());
+        assertTrue(exposedLogin.error().orElse("").contains("no such file"), exposedLogin.error()::toString);
     }
 
     @Test
-    void withTlsTheAgentIsWhoItsCertificateNamesAndARenewedOneCountsAtOnce() throws Exception {
+    void call_clientCertificate_usesCurrentCommonNameAsUser() throws Exception {
         try (LocalCluster tls = LocalCluster.tls(1)) {
             EtcdProcess member = tls.member(0);
             IssuedCertificate root = tls.certificates().issue("root", List.of("DNS:root"));
@@ -234,16 +234,16 @@ class AuthenticationIT {
                     Optional.of(directory.resolve("key.pem")));
             AtomicLong clock = new AtomicLong();
             renew(files, node, clock);
-            try (TestConnections agent = TestConnections.tls(new CurrentTls(files, clock::get), files.cert())) {
-                String message = refused(agent.to(member)).getMessage();
+            try (TestConnections agent = TestConnections.tls(new ClientTls(files, clock::get), files.cert())) {
+                String message = assertDenied(agent.to(member)).getMessage();
                 assertTrue(message.contains("etcdctl user add node1 --no-password; "), message);
 
                 renew(files, root, clock);
-                agent.to(member).get(KEY, DEADLINE);
+                agent.to(member).get(KEY, TIMEOUT);
 
                 renew(files, node, clock);
-                follow(member, refused(agent.to(member)).getMessage(), "Grant it: ", asRoot);
-                makeEveryKindOfCall(agent.to(member));
+                runSuggestedCommands(member, assertDenied(agent.to(member)).getMessage(), "Grant it: ", asRoot);
+                assertAllCallsSucceed(agent.to(member));
             }
         }
     }

@@ -15,7 +15,7 @@ import org.junit.jupiter.params.provider.CsvSource;
  */
 class CredentialsTest {
 
-    private static final Credentials WATCHMAN = new Credentials(
+    private static final Credentials CREDENTIALS = new Credentials(
             Optional.of(new EtcdLogin("watchman", Path.of("/etc/etcd-agent/password"))), Optional.empty(), "/ours");
 
     @ParameterizedTest
@@ -26,22 +26,22 @@ class CredentialsTest {
         "etcdserverpb.Lease, KEYS",
         "etcdserverpb.Watch, KEYS",
     })
-    void neededPermissionDependsOnTheService(String service, Needs needs) {
-        assertEquals(needs, Needs.ofService(service));
+    void forService_mapsServiceToPermission(String service, Needs expected) {
+        assertEquals(expected, Needs.forService(service));
     }
 
     @Test
-    void whatOnlyRootMayIsGrantedByTheRootRole() {
+    void remedy_rootRequired_grantsRootRole() {
         assertEquals(
                 "This version of etcd requires the root role: etcdctl user grant-role watchman root",
-                WATCHMAN.remedy(Needs.ROOT, "etcdserver: permission denied"));
+                CREDENTIALS.remedy(Needs.ROOT, "etcdserver: permission denied"));
     }
 
     @Test
-    void prefixIsTheAgentsOwn() {
+    void remedy_agentKeys_grantsConfiguredPrefix() {
         assertEquals(
                 "Grant it: etcdctl role add etcd-agent; etcdctl role grant-permission etcd-agent --prefix=true readwrite"
                         + " /ours/; etcdctl user add watchman; etcdctl user grant-role watchman etcd-agent",
-                WATCHMAN.remedy(Needs.KEYS, "etcdserver: permission denied"));
+                CREDENTIALS.remedy(Needs.AGENT_KEYS, "etcdserver: permission denied"));
     }
 }

@@ -20,7 +20,7 @@ import org.junit.jupiter.params.provider.CsvSource;
 
 class EtcdFailoverTest {
 
-    private static final Duration TOTAL = Duration.ofSeconds(10);
+    private static final Duration TIMEOUT = Duration.ofSeconds(10);
     private static final List<URI> MEMBERS =
             List.of(URI.create("http://127.0.0.1:1"), URI.create("http://127.0.0.1:2"));
 
@@ -36,22 +36,22 @@ class EtcdFailoverTest {
         connections.close();
     }
 
-    private static List<URI> askedWhenTheFirstFailsWith(EtcdException failure) {
+    private static List<URI> endpointsTried(EtcdException failure) {
         EtcdFailover failover =
-                new EtcdFailover(() -> MEMBERS.stream().map(connections::to).toList(), TOTAL, System::nanoTime);
-        List<URI> asked = new ArrayList<>();
-        EtcdException told = assertThrows(
+                new EtcdFailover(() -> MEMBERS.stream().map(connections::get).toList(), TIMEOUT, System::nanoTime);
+        List<URI> tried = new ArrayList<>();
+        EtcdException thrown = assertThrows(
                 EtcdException.class,
-                () -> failover.ask(TOTAL, (member, deadline) -> {
-                    asked.add(member.endpoint());
+                () -> failover.call(TIMEOUT, (member, deadline) -> {
+                    tried.add(member.endpoint());
                     throw failure;
                 }));
-        assertSame(failure, told);
-        return asked;
+        assertSame(failure, thrown);
+        return tried;
     }
 
-    private static EtcdException failure(Kind kind, String words) {
-        return new EtcdException(kind, words);
+    private static EtcdException failure(Kind kind, String errorText) {
+        return new EtcdException(kind, errorText);
     }
 
     @ParameterizedTest
@@ -64,8 +64,8 @@ class EtcdFailoverTest {
         "COMPACTED, 1",
         "NO_SPACE, 1",
     })
-    void answerOfTheWholeClusterIsNotAskedForAgain(Kind kind, int asked) {
-        assertEquals(MEMBERS.subList(0, asked), askedWhenTheFirstFailsWith(failure(kind, "for the test")));
+    void call_clusterWideErrorKind_doesNotFailOver(Kind kind, int tried) {
+        assertEquals(MEMBERS.subList(0, tried), endpointsTried(failure(kind, "for the test")));
     }
 
     @ParameterizedTest
@@ -79,19 +79,22 @@ class EtcdFailoverTest {
         "re-configuration failed due to not enough started members, 2",
         "mvcc: required revision is a future revision, 2",
     })
-    void aRefusalOfTheClusterIsFinalAndThatOfOneMemberIsNot(String words, int asked) {
-        EtcdException refused = failure(Kind.REFUSED, "\"add a member\" was refused: etcdserver: " + words);
-        assertEquals(MEMBERS.subList(0, asked), askedWhenTheFirstFailsWith(refused));
+    void call_refused_failsOverOnlyForMemberSpecificErrors(String errorText, int tried) {
+        EtcdException refused = failure(Kind.REFUSED, "\"add a member\" was refused: etcdserver: " + errorText);
+        assertEquals(MEMBERS.subList(0, tried), endpointsTried(refused));
     }
 
     @Test
-    void nobodyIsAskedWhileNoMemberIsKnownOrNotTheirCluster() {
-        EtcdFailover nobody = new EtcdFailover(List::of, TOTAL, System::nanoTime);
-        EtcdException none = assertThrows(EtcdException.class, () -> nobody.get("/a", TOTAL));
-        assertEquals(Kind.UNREACHABLE, none.kind());
-        EtcdFailover anybody = new EtcdFailover(
-                () -> MEMBERS.stream().map(connections::to).toList(), TOTAL, System::nanoTime, () -> Optional.empty());
-        EtcdException refused = assertThrows(EtcdException.class, () -> anybody.get("/a", TOTAL));
+    void call_noMembersOrUnknownCluster_fails() {
+        EtcdFailover noMembers = new EtcdFailover(List::of, TIMEOUT, System::nanoTime);
+        EtcdException unreachable = assertThrows(EtcdException.class, () -> noMembers.get("/a", TIMEOUT));
+        assertEquals(Kind.UNREACHABLE, unreachable.kind());
+        EtcdFailover unknownCluster = new EtcdFailover(
+                () -> MEMBERS.stream().map(connections::get).toList(),
+                TIMEOUT,
+                System::nanoTime,
+                () -> Optional.empty());
+        EtcdException refused = assertThrows(EtcdException.class, () -> unknownCluster.get("/a", TIMEOUT));
         assertTrue(refused.getMessage().contains("which cluster it belongs to"), refused.getMessage());
     }
 }

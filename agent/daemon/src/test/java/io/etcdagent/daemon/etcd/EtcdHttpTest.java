@@ -28,7 +28,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 /** Uses misbehaving servers. {@link TlsIT} and the tests of the health checks use a real etcd. */
 class EtcdHttpTest {
 
-    private static final Duration LONG = Duration.ofSeconds(60);
+    private static final Duration TIMEOUT = Duration.ofSeconds(60);
 
     @TempDir
     private Path directory = Path.of("");
@@ -55,11 +55,11 @@ class EtcdHttpTest {
     }
 
     @Test
-    void anAnswerIsTakenWhateverItsStatus() throws Exception {
-        answering("HTTP/1.0 200 OK\r\nX: y\r\n\r\nhe\nllo");
-        assertEquals(new EtcdHttp.Answer(200, "he\nllo"), http.get(url(), "/x", LONG));
-        answering("HTTP/1.1 404 Not Found\r\n\r\n404 page not found");
-        assertEquals(new EtcdHttp.Answer(404, "404 page not found"), http.get(url(), "/x", LONG));
+    void get_anyStatus_returnsResponse() throws Exception {
+        respondWith("HTTP/1.0 200 OK\r\nX: y\r\n\r\nhe\nllo");
+        assertEquals(new EtcdHttp.Response(200, "he\nllo"), http.get(url(), "/x", TIMEOUT));
+        respondWith("HTTP/1.1 404 Not Found\r\n\r\n404 page not found");
+        assertEquals(new EtcdHttp.Response(404, "404 page not found"), http.get(url(), "/x", TIMEOUT));
     }
 
     @ParameterizedTest
@@ -71,36 +71,36 @@ class EtcdHttpTest {
                 "SSH-2.0-OpenSSH_9.2\r\n\r\n",
                 "HTTP/1.1 200 OK\r\nDate: x"
             })
-    void whatIsNoAnswerIsAnError(String nonsense) {
-        answering(nonsense);
+    void get_malformedResponse_fails(String response) {
+        respondWith(response);
 
-        String message = failure(LONG);
+        String message = errorMessage(TIMEOUT);
 
         assertTrue(message.contains("within its head") || message.contains("does not speak HTTP/1"), message);
     }
 
     @Test
-    void anAnswerThatDoesNotEndIsGivenUp() {
-        answering("HTTP/1.0 200 OK\r\n\r\n" + "x".repeat(3 << 20));
-        assertEquals("the answer is longer than 2097152 bytes", failure(LONG));
+    void get_oversizedResponse_fails() {
+        respondWith("HTTP/1.0 200 OK\r\n\r\n" + "x".repeat(3 << 20));
+        assertEquals("the answer is longer than 2097152 bytes", errorMessage(TIMEOUT));
 
-        answering("HTTP/1.0 200 OK\r\nX: " + "x".repeat(100_000));
-        assertTrue(failure(LONG).contains("the head of the answer is longer"));
+        respondWith("HTTP/1.0 200 OK\r\nX: " + "x".repeat(100_000));
+        assertTrue(errorMessage(TIMEOUT).contains("the head of the answer is longer"));
     }
 
     /** Each part comes before a read timeout of the socket would expire. */
     @Test
     @Timeout(value = 60, threadMode = Timeout.ThreadMode.SEPARATE_THREAD)
-    void aServerThatDripsIsGivenUpInTime() {
+    void get_slowBody_timesOut() {
         byte[] head = "HTTP/1.0 200 OK\r\n\r\n".getBytes(StandardCharsets.US_ASCII);
-        dripping(head);
+        trickle(head);
 
-        assertEquals("no answer within 500 ms", failure(Duration.ofMillis(500)));
+        assertEquals("no answer within 500 ms", errorMessage(Duration.ofMillis(500)));
     }
 
     @Test
-    void aProbeDoesNotWaitForTheConnectionToClose() {
-        dripping("HTTP/1.0 200 OK\r\n\r\n".getBytes(StandardCharsets.US_ASCII));
+    void probe_returnsBeforeConnectionCloses() {
+        trickle("HTTP/1.0 200 OK\r\n\r\n".getBytes(StandardCharsets.US_ASCII));
 
         assertDoesNotThrow(() -> http.probe(url(), "/x", Duration.ofSeconds(10)));
     }
@@ -108,21 +108,21 @@ class EtcdHttpTest {
     /** One TLS record takes many reads, and the socket's read timeout starts again with each of them. */
     @Test
     @Timeout(value = 60, threadMode = Timeout.ThreadMode.SEPARATE_THREAD)
-    void aServerThatDripsARecordOfTlsIsGivenUpInTime() throws Exception {
+    void get_slowTlsRecord_timesOut() throws Exception {
         byte[] handshakeOf16Kib = {22, 3, 3, 64, 0};
         TlsFiles files = new TlsFiles(TestCertificates.create(directory).ca(), Optional.empty(), Optional.empty());
-        EtcdHttp secured = new EtcdHttp(Optional.of(new CurrentTls(files, System::nanoTime)), System::nanoTime);
-        dripping(handshakeOf16Kib);
+        EtcdHttp tlsClient = new EtcdHttp(Optional.of(new ClientTls(files, System::nanoTime)), System::nanoTime);
+        trickle(handshakeOf16Kib);
 
-        IOException late = assertThrows(IOException.class, () -> secured.get(httpsUrl(), "/x", Duration.ofMillis(500)));
+        IOException e = assertThrows(IOException.class, () -> tlsClient.get(httpsUrl(), "/x", Duration.ofMillis(500)));
 
-        assertEquals("no answer within 500 ms", late.getMessage());
+        assertEquals("no answer within 500 ms", e.getMessage());
     }
 
-    private void dripping(byte[] beginning) {
+    private void trickle(byte[] prefix) {
         CountDownLatch never = new CountDownLatch(1);
-        serving(socket -> {
-            socket.getOutputStream().write(beginning);
+        serveOnce(socket -> {
+            socket.getOutputStream().write(prefix);
             try {
                 while (!never.await(20, TimeUnit.MILLISECONDS)) {
                     socket.getOutputStream().write('x');
@@ -134,53 +134,53 @@ class EtcdHttpTest {
     }
 
     @Test
-    void nobodyListeningIsSaid() throws IOException {
+    void get_closedPort_reportsConnectionRefused() throws IOException {
         server.close();
 
-        assertTrue(failure(LONG).contains("refused"));
+        assertTrue(errorMessage(TIMEOUT).contains("refused"));
     }
 
     @Test
-    void httpsWithoutAnAuthorityIsSaid() {
-        answering("");
+    void get_httpsWithoutCa_fails() {
+        respondWith("");
 
-        IOException failure = assertThrows(IOException.class, () -> http.get(httpsUrl(), "/x", LONG));
+        IOException e = assertThrows(IOException.class, () -> http.get(httpsUrl(), "/x", TIMEOUT));
 
-        assertEquals("no certificate authority is configured", failure.getMessage());
+        assertEquals("no certificate authority is configured", e.getMessage());
     }
 
     private URI httpsUrl() {
         return URI.create("https://127.0.0.1:" + server.getLocalPort());
     }
 
-    private String failure(Duration timeout) {
-        IOException failure = assertThrows(IOException.class, () -> http.get(url(), "/x", timeout));
-        return String.valueOf(failure.getMessage());
+    private String errorMessage(Duration timeout) {
+        IOException e = assertThrows(IOException.class, () -> http.get(url(), "/x", timeout));
+        return String.valueOf(e.getMessage());
     }
 
     private URI url() {
         return URI.create("http://127.0.0.1:" + server.getLocalPort());
     }
 
-    private interface Service {
-        void serve(Socket socket) throws IOException;
+    private interface Handler {
+        void handle(Socket socket) throws IOException;
     }
 
-    private void answering(String text) {
-        serving(socket -> {
-            byte[] ignored = new byte[1024];
-            int read = socket.getInputStream().read(ignored);
+    private void respondWith(String text) {
+        serveOnce(socket -> {
+            byte[] request = new byte[1024];
+            int read = socket.getInputStream().read(request);
             if (read > 0) {
                 socket.getOutputStream().write(text.getBytes(StandardCharsets.US_ASCII));
             }
         });
     }
 
-    private void serving(Service service) {
-        ServerSocket listening = server;
+    private void serveOnce(Handler handler) {
+        ServerSocket serverSocket = server;
         Thread thread = new Thread(() -> {
-            try (Socket socket = listening.accept()) {
-                service.serve(socket);
+            try (Socket socket = serverSocket.accept()) {
+                handler.handle(socket);
             } catch (IOException e) {
                 // The client has closed the connection, or the test has ended.
             }

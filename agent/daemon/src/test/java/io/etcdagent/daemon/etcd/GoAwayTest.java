@@ -23,7 +23,7 @@ import org.junit.jupiter.api.Test;
  */
 final class GoAwayTest {
 
-    private static final Duration AMPLE = Duration.ofSeconds(20);
+    private static final Duration TIMEOUT = Duration.ofSeconds(20);
     private static final int HEADERS = 1;
 
     private static final String SETTINGS = "000000 04 00 00000000";
@@ -32,29 +32,29 @@ final class GoAwayTest {
      * The response on stream 3, the first one that gRPC uses: {@code :status: 200}, {@code content-type:
      * application/grpc}, {@code grpc-status: 12} (no such method).
      */
-    private static final String ANSWER = "000024 01 05 00000003 88 0f10 10 6170706c69636174696f6e2f67727063"
+    private static final String RESPONSE = "000024 01 05 00000003 88 0f10 10 6170706c69636174696f6e2f67727063"
             + "00 0b 677270632d737461747573 02 3132";
 
     private static final String GO_AWAY = "000008 07 00 00000000 7fffffff 00000000";
 
     @Test
-    void connectionIsClosedWhenTheMemberSaysGoAway() throws Exception {
+    void goAway_closesConnection() throws Exception {
         try (ServerSocket member = new ServerSocket(0, 1, InetAddress.getLoopbackAddress());
                 TestConnections connections = TestConnections.plain()) {
-            CompletableFuture<Void> closed = CompletableFuture.runAsync(() -> answerOnceAndGoAway(member));
-            EtcdConnection connection = connections.to(URI.create("http://127.0.0.1:" + member.getLocalPort()));
+            CompletableFuture<Void> closed = CompletableFuture.runAsync(() -> respondOnceAndGoAway(member));
+            EtcdConnection connection = connections.get(URI.create("http://127.0.0.1:" + member.getLocalPort()));
 
-            EtcdException answer = assertThrows(EtcdException.class, () -> connection.status(AMPLE));
-            assertEquals(EtcdException.Kind.REFUSED, answer.kind(), () -> String.valueOf(answer.getCause()));
+            EtcdException e = assertThrows(EtcdException.class, () -> connection.status(TIMEOUT));
+            assertEquals(EtcdException.Kind.REFUSED, e.kind(), () -> String.valueOf(e.getCause()));
 
-            closed.get(2 * AMPLE.toSeconds(), TimeUnit.SECONDS);
+            closed.get(2 * TIMEOUT.toSeconds(), TimeUnit.SECONDS);
         }
     }
 
     /** Returns when the client has closed the connection. */
-    private static void answerOnceAndGoAway(ServerSocket member) {
+    private static void respondOnceAndGoAway(ServerSocket member) {
         try (Socket client = member.accept()) {
-            client.setSoTimeout((int) AMPLE.toMillis());
+            client.setSoTimeout((int) TIMEOUT.toMillis());
             OutputStream out = client.getOutputStream();
             out.write(frame(SETTINGS));
             DataInputStream in = new DataInputStream(client.getInputStream());
@@ -63,7 +63,7 @@ final class GoAwayTest {
             do {
                 frame = nextFrame(in);
             } while (frame != HEADERS);
-            out.write(frame(ANSWER + GO_AWAY));
+            out.write(frame(RESPONSE + GO_AWAY));
             in.transferTo(OutputStream.nullOutputStream());
         } catch (IOException e) {
             throw new IllegalStateException("the connection was not closed", e);

@@ -19,57 +19,59 @@ import org.junit.jupiter.api.Test;
 
 class MembershipIT {
 
-    private static final Duration DEADLINE = Duration.ofSeconds(10);
-    private static final List<URI> NOBODY = List.of(URI.create("http://127.0.0.1:1"));
+    private static final Duration TIMEOUT = Duration.ofSeconds(10);
+    private static final List<URI> UNUSED_PEER_URLS = List.of(URI.create("http://127.0.0.1:1"));
 
     private interface Call {
         void run() throws EtcdException;
     }
 
     /** The error with which etcd refuses a call (api/v3rpc/rpctypes/error.go). */
-    private static String refusalOf(Call call) {
-        EtcdException refused = assertThrows(EtcdException.class, call::run);
-        assertTrue(Set.of(Kind.REFUSED, Kind.NOT_FOUND).contains(refused.kind()), refused.getMessage());
-        return refused.getMessage().replaceFirst(".*etcdserver: ", "");
+    private static String errorText(Call call) {
+        EtcdException e = assertThrows(EtcdException.class, call::run);
+        assertTrue(Set.of(Kind.REFUSED, Kind.NOT_FOUND).contains(e.kind()), e.getMessage());
+        return e.getMessage().replaceFirst(".*etcdserver: ", "");
     }
 
     @Test
-    void aLearnerIsAddedCatchesUpIsPromotedAndIsRemoved() throws EtcdException {
+    void learner_isAddedPromotedAndRemoved() throws EtcdException {
         // By default etcd removes no voter before the members have been connected for five seconds.
         try (LocalCluster cluster = LocalCluster.plain(1, List.of("--strict-reconfig-check=false"));
                 TestConnections connections = TestConnections.plain()) {
-            EtcdConnection first = connections.to(cluster.member(0));
+            EtcdConnection connection = connections.to(cluster.member(0));
             EtcdProcess joining = cluster.addMember();
-            Member added = first.addMember(List.of(joining.peerUrl()), true, DEADLINE);
+            Member added = connection.addMember(List.of(joining.peerUrl()), true, TIMEOUT);
             MemberId learner = added.id();
             assertTrue(added.learner());
-            assertFalse(added.started());
+            assertFalse(added.isStarted());
             assertEquals(List.of(joining.peerUrl()), added.peerUrls());
-            assertEquals(Optional.of(added), first.members(DEADLINE).find(learner));
+            assertEquals(Optional.of(added), connection.members(TIMEOUT).find(learner));
 
             assertEquals(
                     "can only promote a learner member which is in sync with leader",
-                    refusalOf(() -> first.promoteMember(learner, DEADLINE)));
+                    errorText(() -> connection.promoteMember(learner, TIMEOUT)));
             Await.until(
                     "etcd, in another second, makes up another id for the same URL",
-                    DEADLINE,
-                    () -> refusalOf(() -> first.addMember(List.of(joining.peerUrl()), true, DEADLINE)),
+                    TIMEOUT,
+                    () -> errorText(() -> connection.addMember(List.of(joining.peerUrl()), true, TIMEOUT)),
                     "Peer URLs already exists"::equals);
             assertEquals(
-                    "too many learner members in cluster", refusalOf(() -> first.addMember(NOBODY, true, DEADLINE)));
+                    "too many learner members in cluster",
+                    errorText(() -> connection.addMember(UNUSED_PEER_URLS, true, TIMEOUT)));
 
             joining.start();
             MemberList promoted = Await.until(
                     "the learner is in sync",
-                    DEADLINE.multipliedBy(2),
-                    () -> first.promoteMember(learner, DEADLINE),
+                    TIMEOUT.multipliedBy(2),
+                    () -> connection.promoteMember(learner, TIMEOUT),
                     list -> true);
             assertEquals(2, promoted.voters().size());
-            assertEquals("can only promote a learner member", refusalOf(() -> first.promoteMember(learner, DEADLINE)));
-            cluster.awaitHealthy(DEADLINE);
-            assertEquals(1, first.removeMember(learner, DEADLINE).members().size());
-            assertEquals("member not found", refusalOf(() -> first.removeMember(learner, DEADLINE)));
-            assertEquals("member not found", refusalOf(() -> first.promoteMember(learner, DEADLINE)));
+            assertEquals(
+                    "can only promote a learner member", errorText(() -> connection.promoteMember(learner, TIMEOUT)));
+            cluster.awaitHealthy(TIMEOUT);
+            assertEquals(1, connection.removeMember(learner, TIMEOUT).members().size());
+            assertEquals("member not found", errorText(() -> connection.removeMember(learner, TIMEOUT)));
+            assertEquals("member not found", errorText(() -> connection.promoteMember(learner, TIMEOUT)));
         }
     }
 }

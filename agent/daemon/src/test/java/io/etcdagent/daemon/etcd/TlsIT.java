@@ -30,7 +30,7 @@ import org.junit.jupiter.api.io.TempDir;
 @ExtendWith(SharedClusters.class)
 class TlsIT {
 
-    private static final Duration DEADLINE = Duration.ofSeconds(10);
+    private static final Duration TIMEOUT = Duration.ofSeconds(10);
 
     @TempDir
     private Path directory;
@@ -62,80 +62,81 @@ class TlsIT {
     }
 
     /** The message of a call that must fail because of its connection. */
-    private static String failure(TestConnections opened, URI endpoint) {
-        try (TestConnections connections = opened) {
-            EtcdException failure = assertThrows(
-                    EtcdException.class, () -> connections.to(endpoint).status(DEADLINE));
-            assertEquals(Kind.UNREACHABLE, failure.kind(), failure.getMessage());
-            return failure.getMessage();
+    private static String unreachableMessage(TestConnections testConnections, URI endpoint) {
+        try (TestConnections connections = testConnections) {
+            EtcdException e = assertThrows(
+                    EtcdException.class, () -> connections.get(endpoint).status(TIMEOUT));
+            assertEquals(Kind.UNREACHABLE, e.kind(), e.getMessage());
+            return e.getMessage();
         }
     }
 
-    private static void assertSays(String expected, String message) {
+    private static void assertContains(String expected, String message) {
         assertTrue(message.contains(expected), message);
     }
 
     @Test
-    void aMemberOfAnotherAuthorityIsNotTrusted() throws Exception {
-        Path stranger = TestCertificates.create(directory).ca();
-        assertSays(
+    void status_serverSignedByOtherCa_fails() throws Exception {
+        Path otherCa = TestCertificates.create(directory).ca();
+        assertContains(
                 "its TLS certificate is not signed by an authority in the CA file",
-                failure(TestConnections.tls(files(stranger, client)), member.clientUrl()));
+                unreachableMessage(TestConnections.tls(files(otherCa, client)), member.clientUrl()));
     }
 
     @Test
-    void aCertificateOfTheMemberThatHasExpiredOrIsForAnotherHostIsNamed() throws Exception {
+    void status_expiredOrMismatchedServerCertificate_fails() throws Exception {
         String address = "IP:" + member.clientUrl().getHost();
         // etcd reads its certificate again for each handshake.
         cluster.certificates().issueExpired(member.name(), List.of(address));
-        assertSays(
+        assertContains(
                 "its TLS certificate has expired",
-                failure(TestConnections.tls(files(ca(), client)), member.clientUrl()));
+                unreachableMessage(TestConnections.tls(files(ca(), client)), member.clientUrl()));
         cluster.certificates().issue(member.name(), List.of("DNS:elsewhere", "IP:127.9.9.9"));
-        assertSays(
+        assertContains(
                 "its TLS certificate is for another name",
-                failure(TestConnections.tls(files(ca(), client)), member.clientUrl()));
+                unreachableMessage(TestConnections.tls(files(ca(), client)), member.clientUrl()));
         IOException refused = assertThrows(IOException.class, () -> metrics(files(ca(), client)));
-        assertSays(member.clientUrl().getHost(), String.valueOf(refused.getMessage()));
+        assertContains(member.clientUrl().getHost(), String.valueOf(refused.getMessage()));
         cluster.certificates().issue(member.name(), List.of(address));
     }
 
     @Test
-    void aClientCertificateThatIsMissingOrHasExpiredIsRefusedByTheMember() throws Exception {
-        TlsFiles none = new TlsFiles(ca(), Optional.empty(), Optional.empty());
-        TlsFiles late = files(ca(), cluster.certificates().issueExpired("late", List.of("DNS:late")));
-        for (TlsFiles refused : List.of(none, late)) {
-            assertSays(
-                    "it refused our TLS client certificate", failure(TestConnections.tls(refused), member.clientUrl()));
+    void status_missingOrExpiredClientCertificate_isRejected() throws Exception {
+        TlsFiles noCertificate = new TlsFiles(ca(), Optional.empty(), Optional.empty());
+        TlsFiles expired = files(ca(), cluster.certificates().issueExpired("late", List.of("DNS:late")));
+        for (TlsFiles refused : List.of(noCertificate, expired)) {
+            assertContains(
+                    "it refused our TLS client certificate",
+                    unreachableMessage(TestConnections.tls(refused), member.clientUrl()));
         }
-        assertThrows(IOException.class, () -> metrics(none));
+        assertThrows(IOException.class, () -> metrics(noCertificate));
         assertEquals(200, metrics(files(ca(), client)).status());
     }
 
     /** Reads etcd's metrics, which it serves over HTTP. */
-    private static EtcdHttp.Answer metrics(TlsFiles files) throws IOException {
-        return new EtcdHttp(Optional.of(new CurrentTls(files, System::nanoTime)), System::nanoTime)
-                .get(member.clientUrl(), "/metrics", DEADLINE);
+    private static EtcdHttp.Response metrics(TlsFiles files) throws IOException {
+        return new EtcdHttp(Optional.of(new ClientTls(files, System::nanoTime)), System::nanoTime)
+                .get(member.clientUrl(), "/metrics", TIMEOUT);
     }
 
     @Test
-    void renewedFilesAreUsedAsSoonAsTheyFitTogetherAndAWatchGoesOn() throws Exception {
+    void renewal_appliesOnceFilesMatchAndKeepsWatchOpen() throws Exception {
         Path certificate = Files.copy(client.certificate(), directory.resolve("agent.pem"));
         Path key = Files.copy(client.key(), directory.resolve("agent-key.pem"));
         TlsFiles files =
                 new TlsFiles(Files.copy(ca(), directory.resolve("ca.pem")), Optional.of(certificate), Optional.of(key));
-        CurrentTls tls = new CurrentTls(files, clock::get);
-        RecordedWatch watch = new RecordedWatch();
+        ClientTls tls = new ClientTls(files, clock::get);
+        RecordingWatchListener watch = new RecordingWatchListener();
         try (TestConnections connections = TestConnections.tls(tls, files.cert())) {
             connections.to(member).watch("/renewed/", watch);
             watch.awaitStart();
             IssuedCertificate next = cluster.certificates().issue("next", List.of("DNS:next"));
             renew(certificate, next.certificate());
-            statusLater(connections);
-            assertEquals(Optional.of(key + ": is not the key of the certificate in " + certificate), tls.fault());
+            statusAfterReloadInterval(connections);
+            assertEquals(Optional.of(key + ": is not the key of the certificate in " + certificate), tls.error());
             renew(key, next.key());
-            statusLater(connections);
-            assertEquals(Optional.empty(), tls.fault());
+            statusAfterReloadInterval(connections);
+            assertEquals(Optional.empty(), tls.error());
 
             // etcd reads its own certificate again for each handshake, but its trusted CAs only when it starts.
             List<String> names = List.of("IP:" + member.clientUrl().getHost());
@@ -144,46 +145,49 @@ class TlsIT {
             renew(ca().resolveSibling(member.name() + ".pem"), server.certificate());
             renew(ca().resolveSibling(member.name() + "-key.pem"), server.key());
             renew(files.ca(), renewed.ca());
-            statusLater(connections);
+            statusAfterReloadInterval(connections);
 
-            connections.to(member).commit(Transaction.begin().put("/renewed/a", "1"), DEADLINE);
+            connections.to(member).commit(Transaction.begin().put("/renewed/a", "1"), TIMEOUT);
             watch.awaitChanges(1);
-            assertEquals(List.of(), watch.ends());
+            assertEquals(List.of(), watch.errors());
             cluster.certificates().issue(member.name(), names);
         }
     }
 
-    private static void renew(Path file, Path by) throws IOException {
-        Path beside = Files.copy(by, file.resolveSibling("new"));
-        Files.move(beside, file, StandardCopyOption.ATOMIC_MOVE);
+    private static void renew(Path file, Path source) throws IOException {
+        Path temporary = Files.copy(source, file.resolveSibling("new"));
+        Files.move(temporary, file, StandardCopyOption.ATOMIC_MOVE);
     }
 
     /** Makes a call at a time when the files are due to be checked again. */
-    private void statusLater(TestConnections connections) throws EtcdException {
+    private void statusAfterReloadInterval(TestConnections connections) throws EtcdException {
         clock.addAndGet(Duration.ofSeconds(2).toNanos());
-        connections.to(member).status(DEADLINE);
+        connections.to(member).status(TIMEOUT);
     }
 
     @Test
-    void plainHttpToATlsMemberSaysSo() {
+    void status_httpToTlsMember_reportsProtocolMismatch() {
         URI plain = URI.create("http://" + member.clientUrl().getAuthority());
-        assertSays("it stopped, or it does not speak http", failure(TestConnections.plain(), plain));
+        assertContains("it stopped, or it does not speak http", unreachableMessage(TestConnections.plain(), plain));
     }
 
     @Test
-    void tlsToAPlainMemberSaysSo(LocalCluster plain) throws Exception {
+    void status_httpsToPlainMember_reportsProtocolMismatch(LocalCluster plain) throws Exception {
         URI https = URI.create("https://" + plain.member(0).clientUrl().getAuthority());
-        assertSays("it stopped, or it does not speak https", failure(TestConnections.tls(files(ca(), client)), https));
+        assertContains(
+                "it stopped, or it does not speak https",
+                unreachableMessage(TestConnections.tls(files(ca(), client)), https));
     }
 
     @Test
-    void anEndpointToWhichNoConnectionIsPossibleIsNamedWithTheReason() {
+    void status_unsupportedEndpoint_reportsReason() {
         Map<String, String> reasons = Map.of(
                 "https://127.0.0.1:2379", "no certificate authority is configured",
                 "ftp://127.0.0.1:1", "it is neither http nor https",
                 "http://127.0.0.1", "it is not of the form https://host:port",
                 "unix:///run/etcd.sock", "it is not of the form https://host:port");
         reasons.forEach((endpoint, reason) -> assertEquals(
-                endpoint + ": \"status\" failed: " + reason, failure(TestConnections.plain(), URI.create(endpoint))));
+                endpoint + ": \"status\" failed: " + reason,
+                unreachableMessage(TestConnections.plain(), URI.create(endpoint))));
     }
 }

@@ -22,12 +22,12 @@ import org.junit.jupiter.api.extension.ExtendWith;
 @ExtendWith(BreakableMembers.class)
 class WatchIT {
 
-    private static final Duration DEADLINE = Duration.ofSeconds(10);
+    private static final Duration TIMEOUT = Duration.ofSeconds(10);
     private static final String PREFIX = "/watched/";
 
     private LocalCluster cluster;
     private TestConnections connections;
-    private final RecordedWatch seen = new RecordedWatch();
+    private final RecordingWatchListener listener = new RecordingWatchListener();
 
     @BeforeEach
     void open(LocalCluster breakable) {
@@ -43,95 +43,96 @@ class WatchIT {
     private long write(String key) throws EtcdException {
         return connections
                 .to(cluster.leader())
-                .commit(Transaction.begin().put(key, "x"), DEADLINE)
+                .commit(Transaction.begin().put(key, "x"), TIMEOUT)
                 .revision();
     }
 
     private static void awaitWatchers(EtcdProcess member, int count) {
         Await.until(
                 "watchers at " + member,
-                DEADLINE,
+                TIMEOUT,
                 () -> member.metric("etcd_debugging_mvcc_watcher_total", ""),
                 watchers -> watchers == count);
     }
 
     @Test
-    void aChangeUnderThePrefixIsReported() throws EtcdException {
-        connections.to(cluster.member(0)).watch(PREFIX, seen);
-        seen.awaitStart();
+    void watch_reportsChangesUnderPrefix() throws EtcdException {
+        connections.to(cluster.member(0)).watch(PREFIX, listener);
+        listener.awaitStart();
         write("/elsewhere");
         write(PREFIX + "a");
-        seen.awaitChanges(1);
-        connections.to(cluster.member(1)).commit(Transaction.begin().delete(PREFIX + "a"), DEADLINE);
-        seen.awaitChanges(2);
-        assertEquals(List.of(), seen.ends());
+        listener.awaitChanges(1);
+        connections.to(cluster.member(1)).commit(Transaction.begin().delete(PREFIX + "a"), TIMEOUT);
+        listener.awaitChanges(2);
+        assertEquals(List.of(), listener.errors());
     }
 
     @Test
-    void aClosedWatchIsGoneFromTheServerAndSilent() throws EtcdException {
+    void close_removesWatcherAndStopsCallbacks() throws EtcdException {
         EtcdProcess member = cluster.member(0);
         awaitWatchers(member, 0);
-        Watch watch = connections.to(member).watch(PREFIX, seen);
-        seen.awaitStart();
+        Watch watch = connections.to(member).watch(PREFIX, listener);
+        listener.awaitStart();
         awaitWatchers(member, 1);
         watch.close();
         awaitWatchers(member, 0);
         // Written through this member, which has applied the change when it answers. Otherwise the second watch could
         // see it, too.
-        connections.to(member).commit(Transaction.begin().put(PREFIX + "a", "x"), DEADLINE);
-        RecordedWatch witness = new RecordedWatch();
-        connections.to(member).watch(PREFIX, witness);
-        witness.awaitStart();
+        connections.to(member).commit(Transaction.begin().put(PREFIX + "a", "x"), TIMEOUT);
+        RecordingWatchListener secondListener = new RecordingWatchListener();
+        connections.to(member).watch(PREFIX, secondListener);
+        secondListener.awaitStart();
         write(PREFIX + "b");
-        witness.awaitChanges(1);
-        assertEquals(0, seen.changes());
-        assertEquals(List.of(), seen.ends());
+        secondListener.awaitChanges(1);
+        assertEquals(0, listener.changes());
+        assertEquals(List.of(), listener.errors());
     }
 
     @Test
-    void aMemberThatStopsEndsTheWatchAndTheNextOneAtOnce() {
+    void watch_memberKilled_failsImmediately() {
         EtcdProcess member = cluster.member(0);
-        connections.to(member).watch(PREFIX, seen);
-        seen.awaitStart();
+        connections.to(member).watch(PREFIX, listener);
+        listener.awaitStart();
         member.kill();
-        EtcdException why = seen.awaitEnd(DEADLINE);
-        assertEquals(Kind.UNREACHABLE, why.kind());
+        EtcdException error = listener.awaitError(TIMEOUT);
+        assertEquals(Kind.UNREACHABLE, error.kind());
         assertTrue(
-                why.getMessage().startsWith(member.clientUrl() + ": \"watch keys under /watched/\" failed: it "),
-                why.getMessage());
+                error.getMessage().startsWith(member.clientUrl() + ": \"watch keys under /watched/\" failed: it "),
+                error.getMessage());
 
-        RecordedWatch next = new RecordedWatch();
-        connections.to(member).watch(PREFIX, next);
-        assertEquals(Kind.UNREACHABLE, next.awaitEnd(DEADLINE).kind());
-        assertFalse(next.hasStarted());
+        RecordingWatchListener nextListener = new RecordingWatchListener();
+        connections.to(member).watch(PREFIX, nextListener);
+        assertEquals(Kind.UNREACHABLE, nextListener.awaitError(TIMEOUT).kind());
+        assertFalse(nextListener.hasStarted());
     }
 
     @Test
-    void aMemberThatLosesItsLeaderEndsTheWatch() {
+    void watch_memberLosesLeader_fails() {
         EtcdProcess member = cluster.leader();
-        connections.to(member).watch(PREFIX, seen);
-        seen.awaitStart();
+        connections.to(member).watch(PREFIX, listener);
+        listener.awaitStart();
         cluster.followers().forEach(EtcdProcess::kill);
-        EtcdException why = seen.awaitEnd(Duration.ofSeconds(20));
-        assertTrue(why.getMessage().contains("no leader"), why.getMessage());
+        EtcdException error = listener.awaitError(Duration.ofSeconds(20));
+        assertTrue(error.getMessage().contains("no leader"), error.getMessage());
     }
 
     /** gRPC probes a silent connection after ten seconds, and no sooner. */
     @Tag("long")
     @Test
-    void aFrozenMemberEndsTheWatchWithinHalfAMinute() {
+    void watch_frozenMember_failsWithin30Seconds() {
         EtcdProcess member = cluster.member(0);
-        connections.to(member).watch(PREFIX, seen);
-        seen.awaitStart();
+        connections.to(member).watch(PREFIX, listener);
+        listener.awaitStart();
         member.pause();
-        assertEquals(Kind.UNREACHABLE, seen.awaitEnd(Duration.ofSeconds(30)).kind());
+        assertEquals(
+                Kind.UNREACHABLE, listener.awaitError(Duration.ofSeconds(30)).kind());
     }
 
     @Test
-    void closingTheConnectionsEndsTheWatch() {
-        connections.to(cluster.member(0)).watch(PREFIX, seen);
-        seen.awaitStart();
+    void watch_connectionsClosed_fails() {
+        connections.to(cluster.member(0)).watch(PREFIX, listener);
+        listener.awaitStart();
         connections.close();
-        seen.awaitEnd(DEADLINE);
+        listener.awaitError(TIMEOUT);
     }
 }

@@ -58,7 +58,7 @@ final class FaultCluster implements AutoCloseable {
     }
 
     private EtcdConnection member(TestAgent agent) {
-        return connections.to(agent.endpoint());
+        return connections.get(agent.endpoint());
     }
 
     void moveLeader(TestAgent from, TestAgent to) throws EtcdException {
@@ -90,7 +90,7 @@ final class FaultCluster implements AutoCloseable {
             for (KeyValue place : queue()) {
                 if (isOf(agent, place)) {
                     String lease = place.key().substring(place.key().lastIndexOf('/') + 1);
-                    etcd.ask(CALL, (member, deadline) -> {
+                    etcd.call(CALL, (member, deadline) -> {
                         member.revokeLease(new LeaseId(Long.parseUnsignedLong(lease, 16)), deadline);
                         return lease;
                     });

@@ -15,8 +15,8 @@ import io.etcdagent.daemon.cluster.RollbackDetector.Mark;
 import io.etcdagent.daemon.coordination.DisruptionRecord;
 import io.etcdagent.daemon.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.daemon.coordination.SharedState.CachedDisruption;
-import io.etcdagent.daemon.etcd.CertificateFacts;
 import io.etcdagent.daemon.etcd.CertificateFile;
+import io.etcdagent.daemon.etcd.CertificateInfo;
 import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.operation.PendingWork;
 import io.etcdagent.daemon.testing.Promtool;
@@ -222,7 +222,7 @@ class AgentMetricsIT {
     }
 
     private static NodeMeasurements measured(List<EtcdMetrics> etcd, long quota) {
-        CertificateFacts own = new CertificateFacts(
+        CertificateInfo own = new CertificateInfo(
                 "CN=own", false, Instant.EPOCH, Instant.ofEpochSecond(1_800_000_000), List.of(), true, true);
         return new NodeMeasurements(
                 etcd,

@@ -83,7 +83,7 @@ public record EngineFixture(EtcdConnections connections, URI endpoint, Duration 
     }
 
     EtcdFailover etcd() {
-        return new EtcdFailover(() -> List.of(connections.to(endpoint)), call, System::nanoTime);
+        return new EtcdFailover(() -> List.of(connections.get(endpoint)), call, System::nanoTime);
     }
 
     /** Writes the record that an agent leaves if it dies in this phase of operation op-1. */

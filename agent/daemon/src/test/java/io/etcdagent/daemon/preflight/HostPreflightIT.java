@@ -89,7 +89,7 @@ final class HostPreflightIT {
         member = cluster.member(0);
         try (TestConnections connections = TestConnections.plain()) {
             view = clusterView(
-                    connections.to(member.clientUrl()).members(Duration.ofSeconds(30)), new MemberId(member.id()));
+                    connections.get(member.clientUrl()).members(Duration.ofSeconds(30)), new MemberId(member.id()));
         }
         EtcdSettings settings =
                 EtcdSettings.of(Map.of("data-dir", member.dataDirectory().toString()), "", Path.of("/"));

@@ -40,7 +40,7 @@ final class RolloutStoreIT {
 
     RolloutStoreIT(LocalCluster cluster) {
         List<EtcdConnection> members = cluster.endpoints().stream()
-                .<EtcdConnection>map(connections::to)
+                .<EtcdConnection>map(connections::get)
                 .toList();
         etcd = new EtcdFailover(() -> members, CALL, System::nanoTime);
         store = new RolloutStore(etcd, new SharedState(etcd, keys, CALL, CALL, new SystemTime()), keys, CALL);

@@ -76,7 +76,7 @@ class RestartLockSimulationTest {
             EtcdConnections connections = etcd.connections(name, time);
             EtcdFailover members = new EtcdFailover(
                     () -> HOSTS.stream()
-                            .map(host -> connections.to(etcd.endpoint(host)))
+                            .map(host -> connections.get(etcd.endpoint(host)))
                             .toList(),
                     Duration.ofSeconds(3),
                     time::nanos);

@@ -173,7 +173,7 @@ final class SimulatedAgent {
                         health::refreshOrUnknown,
                         Optional::empty,
                         disk::lastOperation,
-                        new DiskReader(LockTable.ofKernel(), time::nanos),
+                        new DiskReader(LockTable.system(), time::nanos),
                         Map::of)::diagnose,
                 VERIFY_TIME,
                 STEP_TIME,
@@ -235,7 +235,7 @@ final class SimulatedAgent {
                 new Backups.Settings(Optional.of(interval), files.directory(), new BackupFiles.Keep(1, interval)),
                 files,
                 new BackupSteps(Path.of("/nowhere/backup.d"), steps, time),
-                name -> connections.to(endpoint),
+                name -> connections.get(endpoint),
                 this::cluster,
                 this::localNode,
                 etcd,
@@ -267,7 +267,7 @@ final class SimulatedAgent {
         if (seen.observedAtNanos() != othersAsOf) {
             othersAsOf = seen.observedAtNanos();
             others = seen.endpointsOthersFirst(endpoint).stream()
-                    .map(connections::to)
+                    .map(connections::get)
                     .toList();
         }
         return others;

@@ -200,7 +200,7 @@ final class SimulatedConnection implements EtcdConnection {
     }
 
     @Override
-    public Optional<ClusterId> knownClusterId() {
+    public Optional<ClusterId> cachedClusterId() {
         return heardIn == member.run() ? Optional.of(SimulatedEtcd.CLUSTER) : Optional.empty();
     }
 
@@ -323,7 +323,7 @@ final class SimulatedConnection implements EtcdConnection {
     }
 
     @Override
-    public Changes changes(byte[] prefix, long fromRevision, Duration deadline) {
+    public WatchStream changes(byte[] prefix, long fromRevision, Duration deadline) {
         throw notSimulated();
     }
 
@@ -333,7 +333,7 @@ final class SimulatedConnection implements EtcdConnection {
     }
 
     @Override
-    public LeaseFacts lease(LeaseId lease, Duration deadline) {
+    public LeaseInfo lease(LeaseId lease, Duration deadline) {
         throw notSimulated();
     }
 

@@ -167,7 +167,7 @@ final class SimulatedEtcd {
         Map<URI, EtcdConnection> connections = new HashMap<>();
         return new EtcdConnections() {
             @Override
-            public EtcdConnection to(URI endpoint) {
+            public EtcdConnection get(URI endpoint) {
                 return connections.computeIfAbsent(
                         endpoint,
                         url -> new SimulatedConnection(

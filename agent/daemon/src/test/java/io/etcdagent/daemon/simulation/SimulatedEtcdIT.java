@@ -86,7 +86,7 @@ class SimulatedEtcdIT {
                     SimulatedEtcd etcd = new SimulatedEtcd(scheduler, List.of("host1"));
                     SimulatedTime process = scheduler.process("agent");
                     EtcdConnection simulated =
-                            etcd.connections("host1", process).to(etcd.endpoint("host1"));
+                            etcd.connections("host1", process).get(etcd.endpoint("host1"));
                     compare(new Subject(simulated, etcd::raise), new Subject(real, raw::raise), scheduler);
                 });
             }
@@ -193,17 +193,17 @@ class SimulatedEtcdIT {
             subject.watched.add(changes);
             subject.watches.add(subject.etcd.watch(prefix, new WatchListener() {
                 @Override
-                public void started() {
+                public void onStart() {
                     begun.add("begun");
                 }
 
                 @Override
-                public void changed(List<String> keys) {
+                public void onChange(List<String> keys) {
                     changes.addAll(keys);
                 }
 
                 @Override
-                public void ended(EtcdException why) {
+                public void onError(EtcdException why) {
                     changes.add("ended: " + why.getMessage());
                 }
             }));

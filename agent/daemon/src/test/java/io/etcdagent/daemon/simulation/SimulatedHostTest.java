@@ -42,7 +42,7 @@ class SimulatedHostTest {
         }
 
         private EtcdConnection at(String host) {
-            return connections.to(etcd.endpoint(host));
+            return connections.get(etcd.endpoint(host));
         }
 
         private void let(Duration pass) {
@@ -117,7 +117,7 @@ class SimulatedHostTest {
             world.at("host1").linearizableRead(CALL);
             EtcdConnection there = world.etcd
                     .connections("host3", world.scheduler.process("other"))
-                    .to(world.etcd.endpoint("host3"));
+                    .get(world.etcd.endpoint("host3"));
             assertTrue(there.status(CALL).leader().isNone());
             assertEquals(Kind.TIMEOUT, kindOf(() -> there.linearizableRead(CALL)));
             world.etcd.mendLinks();
@@ -162,7 +162,7 @@ class SimulatedHostTest {
     void whoCrashesTakesNothingBackThatWasSentAndSendsNothingMore() {
         simulate(world -> {
             SimulatedTime sender = world.scheduler.process("sender");
-            EtcdConnection etcd = world.etcd.connections("host2", sender).to(world.etcd.endpoint("host2"));
+            EtcdConnection etcd = world.etcd.connections("host2", sender).get(world.etcd.endpoint("host2"));
             sender.start("writes", () -> {
                 try {
                     write("/a", etcd);

@@ -46,7 +46,7 @@ final class SimulatedWatch implements Watch, Runnable {
         try {
             String why = follow();
             if (!closed) {
-                listener.ended(new EtcdException(
+                listener.onError(new EtcdException(
                         EtcdException.Kind.UNREACHABLE,
                         member.endpoint() + ": \"watch keys under " + prefix + "\" failed: " + why));
             }
@@ -72,7 +72,7 @@ final class SimulatedWatch implements Watch, Runnable {
         } catch (Refused e) {
             return String.valueOf(e.getMessage());
         }
-        listener.started();
+        listener.onStart();
         while (true) {
             scheduler.waitUntil(
                     () -> isOver(run) || !linked() || hasHeardNews(), Scheduler.FOR_EVER, "watches", prefix);
@@ -80,7 +80,7 @@ final class SimulatedWatch implements Watch, Runnable {
                 return cancelled.isEmpty() ? "it closed the connection: it stopped" : cancelled;
             }
             if (linked()) {
-                listener.changed(news.remove().keys());
+                listener.onChange(news.remove().keys());
             } else if (!scheduler.waitUntil(
                     () -> isOver(run) || linked(), DEAD_AFTER, "hears nothing from", member.host())) {
                 return "no answer";

@@ -72,7 +72,7 @@ public final class SampleCluster {
         }
 
         private MemberObservation observed() {
-            if (!member.started()) {
+            if (!member.isStarted()) {
                 return new MemberObservation(
                         member, Optional.empty(), Optional.empty(), Optional.empty(), Optional.empty());
             }

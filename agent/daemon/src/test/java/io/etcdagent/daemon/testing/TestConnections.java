@@ -1,7 +1,7 @@
 package io.etcdagent.daemon.testing;
 
+import io.etcdagent.daemon.etcd.ClientTls;
 import io.etcdagent.daemon.etcd.Credentials;
-import io.etcdagent.daemon.etcd.CurrentTls;
 import io.etcdagent.daemon.etcd.EtcdConnection;
 import io.etcdagent.daemon.etcd.EtcdConnections;
 import io.etcdagent.daemon.etcd.EtcdException;
@@ -32,7 +32,7 @@ public final class TestConnections implements EtcdConnections {
     private final ExecutorService executor = Executors.newFixedThreadPool(2);
     private final GrpcConnections connections;
 
-    private TestConnections(Optional<CurrentTls> tls, Optional<EtcdLogin> login, Optional<Path> certificate) {
+    private TestConnections(Optional<ClientTls> tls, Optional<EtcdLogin> login, Optional<Path> certificate) {
         connections = new GrpcConnections(
                 eventLoops,
                 EpollSocketChannel.class,
@@ -53,11 +53,11 @@ public final class TestConnections implements EtcdConnections {
 
     /** Connections with TLS. The files are read whenever a connection is made. */
     public static TestConnections tls(TlsFiles files) {
-        return tls(new CurrentTls(files, System::nanoTime), files.cert());
+        return tls(new ClientTls(files, System::nanoTime), files.cert());
     }
 
     /** Connections with TLS that the test can observe. */
-    public static TestConnections tls(CurrentTls tls, Optional<Path> certificate) {
+    public static TestConnections tls(ClientTls tls, Optional<Path> certificate) {
         return new TestConnections(Optional.of(tls), Optional.empty(), certificate);
     }
 
@@ -69,8 +69,8 @@ public final class TestConnections implements EtcdConnections {
     }
 
     @Override
-    public EtcdConnection to(URI endpoint) {
-        return connections.to(endpoint);
+    public EtcdConnection get(URI endpoint) {
+        return connections.get(endpoint);
     }
 
     @Override
@@ -85,7 +85,7 @@ public final class TestConnections implements EtcdConnections {
 
     /** The connection to a member. */
     public EtcdConnection to(EtcdProcess member) {
-        return to(member.clientUrl());
+        return get(member.clientUrl());
     }
 
     @Override

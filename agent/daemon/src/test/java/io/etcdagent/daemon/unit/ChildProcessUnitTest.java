@@ -24,32 +24,32 @@ import org.junit.jupiter.api.io.TempDir;
 
 class ChildProcessUnitTest {
 
-    private static final Duration AMPLE = Duration.ofSeconds(20);
+    private static final Duration TIMEOUT = Duration.ofSeconds(20);
 
     @TempDir
     Path directory;
 
-    private TestProgram program;
+    private FakeEtcdProgram program;
 
     @BeforeEach
-    void prepareProgram() throws Exception {
-        program = new TestProgram(directory);
+    void setUp() throws Exception {
+        program = new FakeEtcdProgram(directory);
     }
 
     @AfterEach
-    void nothingIsLeft() throws Exception {
-        Await.until("every program of this test is gone", AMPLE, () -> {
-            List<Found> left = program.processes();
-            left.forEach(process -> ProcessHandle.of(process.pid()).ifPresent(ProcessHandle::destroyForcibly));
-            return left.isEmpty();
+    void killRemainingProcesses() throws Exception {
+        Await.until("every program of this test is gone", TIMEOUT, () -> {
+            List<Found> remaining = program.processes();
+            remaining.forEach(process -> ProcessHandle.of(process.pid()).ifPresent(ProcessHandle::destroyForcibly));
+            return remaining.isEmpty();
         });
     }
 
     @Test
-    void itRunsFromItsStartToItsStopAndBeginsAnew() throws Exception {
+    void startAndStop_createNewInvocationEachTime() throws Exception {
         Files.writeString(program.logFile(), "an earlier run\n");
         ChildProcessUnit unit = program.unit();
-        unit.stop(AMPLE);
+        unit.stop(TIMEOUT);
         assertEquals(ActiveState.INACTIVE, unit.state().activeState());
         assertEquals(Optional.empty(), unit.state().invocationId());
 
@@ -63,36 +63,36 @@ class ChildProcessUnitTest {
         unit.start();
         assertEquals(first, unit.state(), "it runs already");
         assertEquals(1, program.processes().size());
-        unit.stop(AMPLE);
+        unit.stop(TIMEOUT);
         assertStopped(unit);
-        List<String> logged = unit.invocationLog(100_000);
+        List<String> firstLog = unit.invocationLog(100_000);
 
         unit.start();
         program.awaitRunning();
         assertTrue(unit.state().isActive());
         assertNotEquals(first.invocationId(), unit.state().invocationId());
-        ChildProcessUnit ofAnotherAgent = program.unit();
-        ofAnotherAgent.stop(AMPLE);
-        assertStopped(ofAnotherAgent);
+        ChildProcessUnit restartedAgentUnit = program.unit();
+        restartedAgentUnit.stop(TIMEOUT);
+        assertStopped(restartedAgentUnit);
 
-        assertFalse(logged.isEmpty() || logged.contains("an earlier run"), logged::toString);
-        assertFalse(unit.invocationLog(100_000).containsAll(logged));
+        assertFalse(firstLog.isEmpty() || firstLog.contains("an earlier run"), firstLog::toString);
+        assertFalse(unit.invocationLog(100_000).containsAll(firstLog));
         assertEquals("an earlier run", unit.logTail(100_000).get(0));
-        assertTrue(unit.logTail(100_000).containsAll(logged));
+        assertTrue(unit.logTail(100_000).containsAll(firstLog));
         assertEquals(3, unit.logTail(3).size());
     }
 
     /** Etcd must be stopped for the agent that runs, and for one that starts now. */
     private void assertStopped(ChildProcessUnit unit) throws Exception {
         assertEquals(List.of(), program.processes());
-        for (ChildProcessUnit each : List.of(unit, program.unit())) {
-            assertEquals(ActiveState.INACTIVE, each.state().activeState());
-            assertEquals(0, each.state().mainPid());
+        for (ChildProcessUnit candidate : List.of(unit, program.unit())) {
+            assertEquals(ActiveState.INACTIVE, candidate.state().activeState());
+            assertEquals(0, candidate.state().mainPid());
         }
     }
 
     @Test
-    void killedEtcdHasFailedBySignalAndCanBeStartedAgain() throws Exception {
+    void state_killed_isFailedBySignalAndRestartable() throws Exception {
         ChildProcessUnit unit = program.unit();
         unit.start();
         program.awaitRunning();
@@ -107,11 +107,11 @@ class ChildProcessUnitTest {
         unit.start();
         program.awaitRunning();
         assertTrue(unit.state().isActive());
-        unit.stop(AMPLE);
+        unit.stop(TIMEOUT);
     }
 
     @Test
-    void etcdThatRefusesItsSettingsHasFailedWithItsExitStatus() throws Exception {
+    void state_invalidSettings_isFailedWithExitStatus() throws Exception {
         program.set("ETCD_NAME", "nonsense");
         ChildProcessUnit unit = program.unit();
 
@@ -126,7 +126,7 @@ class ChildProcessUnitTest {
 
     /** Otherwise it would exit a moment later, and nobody would start it again. */
     @Test
-    void startFirstEndsAnEtcdThatIsStillStopping() throws Exception {
+    void start_whileStopping_waitsForOldProcess() throws Exception {
         program.set("ETCD_NAME", "slow");
         ChildProcessUnit unit = program.unit();
         unit.start();
@@ -134,36 +134,36 @@ class ChildProcessUnitTest {
         Optional<String> before = unit.state().invocationId();
 
         Thread.currentThread().interrupt();
-        assertThrows(UnitException.class, () -> unit.stop(AMPLE));
+        assertThrows(UnitException.class, () -> unit.stop(TIMEOUT));
         assertTrue(Thread.interrupted());
         assertEquals(ActiveState.DEACTIVATING, unit.state().activeState());
 
         unit.start();
         assertTrue(unit.state().isActive());
         assertNotEquals(before, unit.state().invocationId());
-        unit.stop(AMPLE);
+        unit.stop(TIMEOUT);
     }
 
     @Test
-    void theNextAgentFindsEtcdRunningButNotHowItEnds() throws Exception {
+    void state_afterAgentRestart_findsProcessButNotExitStatus() throws Exception {
         ChildProcessUnit unit = program.unit();
         unit.start();
         program.awaitRunning();
         UnitState before = unit.state();
 
-        ChildProcessUnit next = program.unit();
-        assertEquals(before, next.state());
-        next.start();
+        ChildProcessUnit restartedAgentUnit = program.unit();
+        assertEquals(before, restartedAgentUnit.state());
+        restartedAgentUnit.start();
         assertEquals(1, program.processes().size());
 
         kill("KILL", before.mainPid());
-        UnitState ended = awaitDown(next);
-        assertEquals(ActiveState.FAILED, ended.activeState());
-        assertEquals("exit-status-unknown", ended.result());
+        UnitState finalState = awaitDown(restartedAgentUnit);
+        assertEquals(ActiveState.FAILED, finalState.activeState());
+        assertEquals("exit-status-unknown", finalState.result());
     }
 
     @Test
-    void etcdHasASessionOfItsOwnAndNothingOfTheAgentButTheLog() throws Exception {
+    void start_detachesSessionDescriptorsAndEnvironment() throws Exception {
         ChildProcessUnit unit = program.unit();
         unit.start();
         program.awaitRunning();
@@ -183,11 +183,11 @@ class ChildProcessUnitTest {
         // The shell sets this variable.
         inherited.remove("PWD");
         assertEquals(Set.of("HOME", "PATH", "RUN_BY_ETCD_AGENT_IN"), inherited);
-        unit.stop(AMPLE);
+        unit.stop(TIMEOUT);
     }
 
     @Test
-    void programThatIsNotThereIsNamed() throws Exception {
+    void start_missingBinary_namesThePath() throws Exception {
         Path missing = directory.resolve("no-etcd");
         ChildProcessUnit unit = new ChildProcessUnit(missing, program.environment(), directory, program.logFile());
 
@@ -198,48 +198,48 @@ class ChildProcessUnitTest {
     }
 
     @Test
-    void joinSettingsApplyToEveryStartUntilTheyAreCleared() throws Exception {
+    void start_appliesJoinSettingsUntilCleared() throws Exception {
         program.unit().joinSettings().write("one=http://join.invalid:1");
         program.unit().start();
         program.awaitRunning();
 
-        List<String> joining = environmentOfEtcd();
-        assertTrue(joining.contains("ETCD_INITIAL_CLUSTER=one=http://join.invalid:1"), joining.toString());
-        assertTrue(joining.contains("ETCD_INITIAL_CLUSTER_STATE=existing"), joining.toString());
-        program.unit().stop(AMPLE);
+        List<String> environment = etcdEnvironment();
+        assertTrue(environment.contains("ETCD_INITIAL_CLUSTER=one=http://join.invalid:1"), environment.toString());
+        assertTrue(environment.contains("ETCD_INITIAL_CLUSTER_STATE=existing"), environment.toString());
+        program.unit().stop(TIMEOUT);
 
         program.unit().joinSettings().clear();
         program.unit().start();
         program.awaitRunning();
 
-        assertFalse(environmentOfEtcd().toString().contains("join.invalid"));
-        program.unit().stop(AMPLE);
+        assertFalse(etcdEnvironment().toString().contains("join.invalid"));
+        program.unit().stop(TIMEOUT);
     }
 
-    private List<String> environmentOfEtcd() throws Exception {
+    private List<String> etcdEnvironment() throws Exception {
         Path environ = Path.of("/proc/" + program.unit().state().mainPid() + "/environ");
         return List.of(Files.readString(environ).split("\0"));
     }
 
     @Test
-    void configFileIsAnObstacleToAJoin() throws Exception {
+    void joinBlocker_configFile_isReported() throws Exception {
         assertEquals(Optional.empty(), program.unit().joinSettings().blocker());
 
         program.set("ETCD_CONFIG_FILE", "/etc/etcd.yml");
 
-        String said = program.unit().joinSettings().blocker().orElseThrow();
-        assertTrue(said.contains("/etc/etcd.yml (ETCD_CONFIG_FILE)"), said);
+        String blocker = program.unit().joinSettings().blocker().orElseThrow();
+        assertTrue(blocker.contains("/etc/etcd.yml (ETCD_CONFIG_FILE)"), blocker);
     }
 
     private static UnitState awaitDown(ChildProcessUnit unit) {
-        return Await.until("etcd is down", AMPLE, unit::state, UnitState::isDown);
+        return Await.until("etcd is down", TIMEOUT, unit::state, UnitState::isDown);
     }
 
     private static void kill(String signal, long pid) throws Exception {
         run("kill", "-" + signal, Long.toString(pid));
     }
 
-    private static String run(String... words) throws Exception {
-        return new Command(List.of(words), AMPLE).run().stdout();
+    private static String run(String... argv) throws Exception {
+        return new Command(List.of(argv), TIMEOUT).run().stdout();
     }
 }

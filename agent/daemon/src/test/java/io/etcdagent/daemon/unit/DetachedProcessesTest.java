@@ -20,7 +20,7 @@ import org.junit.jupiter.api.io.TempDir;
 
 class DetachedProcessesTest {
 
-    private static final Duration SOON = Duration.ofSeconds(30);
+    private static final Duration TIMEOUT = Duration.ofSeconds(30);
 
     @TempDir
     Path directory;
@@ -28,76 +28,78 @@ class DetachedProcessesTest {
     private DetachedProcesses processes = new DetachedProcesses("", "", Path.of(""));
 
     @BeforeEach
-    void nameThem() {
-        processes = of(directory);
+    void setUp() {
+        processes = create(directory);
     }
 
-    private static DetachedProcesses of(Path owner) {
+    private static DetachedProcesses create(Path owner) {
         return new DetachedProcesses("the program", "MARK_OF_A_TEST", owner);
     }
 
     @AfterEach
-    void nothingIsLeft() throws Exception {
+    void stopRemainingProcesses() throws Exception {
         processes.end(Optional.empty(), Duration.ofSeconds(1));
     }
 
     @Test
-    void anotherProcessOfTheAgentFindsWhatItStartedAndNothingElse() throws Exception {
+    void running_findsOnlyProcessesOfSameOwner() throws Exception {
         Found started = start("exec sleep 600");
-        Found found = awaitFound();
+        Found discovered = awaitProcess();
 
-        assertEquals(started.id(), found.id());
-        assertTrue(found.runs());
-        assertFalse(new Found(found.pid(), found.startTicks() + 1, Optional.empty()).runs(), "another had that pid");
-        assertEquals(List.of(), of(directory.resolve("below")).running());
-        assertEquals(List.of(), of(Path.of("/")).running());
+        assertEquals(started.id(), discovered.id());
+        assertTrue(discovered.runs());
+        assertFalse(
+                new Found(discovered.pid(), discovered.startTicks() + 1, Optional.empty()).runs(),
+                "another had that pid");
+        assertEquals(List.of(), create(directory.resolve("below")).running());
+        assertEquals(List.of(), create(Path.of("/")).running());
     }
 
     @Test
-    void onlyTheParentLearnsHowAProcessEnded() throws Exception {
+    void exitStatus_isAvailableOnlyToParent() throws Exception {
         Found started = start("read line <'" + fifo() + "'; exit 7");
-        Found found = awaitFound();
+        Found discovered = awaitProcess();
 
         Files.writeString(fifo(), "go\n");
-        Await.until("it has ended", SOON, () -> !started.runs() && !found.runs());
+        Await.until("it has ended", TIMEOUT, () -> !started.runs() && !discovered.runs());
 
         assertEquals(Optional.of(7), started.exitStatus());
-        assertEquals(Optional.empty(), found.exitStatus());
+        assertEquals(Optional.empty(), discovered.exitStatus());
     }
 
     /** Its parent may be dead, and the process that inherits it may not collect it. */
     @Test
-    void zombieCountsAsEnded() throws Exception {
+    void zombie_countsAsExited() throws Exception {
         // The shell turns into a sleep that does not know that it has a child, and so never waits for it. The child
         // must end after that, because a shell would wait for a child that has ended.
         start("read line <'" + fifo() + "' & exec sleep 600");
-        List<Found> both = Await.until("both run", SOON, processes::running, found -> found.size() == 2);
+        List<Found> both = Await.until("both run", TIMEOUT, processes::running, discovered -> discovered.size() == 2);
         Found child = both.get(1);
         Path name = Path.of("/proc/" + both.get(0).pid() + "/comm");
-        Await.until("the shell has become a sleep", SOON, () -> "sleep\n".equals(Files.readString(name)));
+        Await.until("the shell has become a sleep", TIMEOUT, () -> "sleep\n".equals(Files.readString(name)));
 
         Files.writeString(fifo(), "go\n");
 
-        Await.until("the child is gone", SOON, () -> !child.runs());
+        Await.until("the child is gone", TIMEOUT, () -> !child.runs());
         assertTrue(ProcessHandle.of(child.pid()).isPresent(), "still a zombie");
     }
 
     @Test
-    void processThatIgnoresSigtermIsKilledWithItsChildren() throws Exception {
-        Found deaf = start("trap '' TERM; sleep 600 & while :; do sleep 0.05; done");
-        Await.until("its child runs", SOON, () -> processes.running().size() > 1);
+    void stop_sigtermIgnored_killsProcessAndChildren() throws Exception {
+        Found stubborn = start("trap '' TERM; sleep 600 & while :; do sleep 0.05; done");
+        Await.until("its child runs", TIMEOUT, () -> processes.running().size() > 1);
         long start = System.nanoTime();
 
-        processes.end(Optional.of(deaf), Duration.ofSeconds(4));
+        processes.end(Optional.of(stubborn), Duration.ofSeconds(4));
 
-        Duration took = Duration.ofNanos(System.nanoTime() - start);
+        Duration elapsed = Duration.ofNanos(System.nanoTime() - start);
         assertEquals(List.of(), processes.running());
-        assertEquals(Optional.of(128 + 9), deaf.exitStatus());
-        assertTrue(took.toMillis() >= 3_000, "it was given time to finish: " + took);
+        assertEquals(Optional.of(128 + 9), stubborn.exitStatus());
+        assertTrue(elapsed.toMillis() >= 3_000, "it was given time to finish: " + elapsed);
     }
 
-    private Found awaitFound() {
-        return Await.until("it is found", SOON, processes::running, found -> found.size() == 1)
+    private Found awaitProcess() {
+        return Await.until("it is found", TIMEOUT, processes::running, discovered -> discovered.size() == 1)
                 .get(0);
     }
 

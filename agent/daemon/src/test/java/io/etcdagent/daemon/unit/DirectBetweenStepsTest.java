@@ -25,7 +25,7 @@ import org.junit.jupiter.params.provider.CsvSource;
 
 class DirectBetweenStepsTest {
 
-    private static final Duration AMPLE = Duration.ofSeconds(20);
+    private static final Duration TIMEOUT = Duration.ofSeconds(20);
 
     @TempDir
     Path directory;
@@ -33,29 +33,29 @@ class DirectBetweenStepsTest {
     private HookScripts scripts = new HookScripts(Path.of(""));
 
     @BeforeEach
-    void prepareScripts() throws Exception {
+    void setUp() throws Exception {
         scripts = HookScripts.create(directory);
     }
 
     @AfterEach
-    void nothingIsLeft() throws Exception {
+    void killRemainingProcesses() throws Exception {
         // Repeated, because a process that was about to fork when it was killed leaves a child that is in no list yet.
-        Await.until("every step of this test is gone", AMPLE, () -> {
+        Await.until("every step of this test is gone", TIMEOUT, () -> {
             processes().forEach(process -> ProcessHandle.of(process.pid()).ifPresent(ProcessHandle::destroyForcibly));
             return processes().isEmpty();
         });
     }
 
     @Test
-    void stepThatSucceedsTellsItsLines() throws Exception {
+    void start_successfulHook_returnsOutput() throws Exception {
         scripts.add("upgrade", "echo first; echo second >&2; printf third");
 
-        RunningHook step = steps().start("upgrade");
+        RunningHook hook = hooks().start("upgrade");
 
-        assertEquals(new HookResult(true, "exit status 0"), awaitEnd(step));
-        assertEquals(List.of("first", "second", "third"), step.readNewLines());
-        assertEquals(List.of(), step.readNewLines());
-        assertEquals("upgrade", step.name());
+        assertEquals(new HookResult(true, "exit status 0"), awaitResult(hook));
+        assertEquals(List.of("first", "second", "third"), hook.readNewLines());
+        assertEquals(List.of(), hook.readNewLines());
+        assertEquals("upgrade", hook.name());
     }
 
     @ParameterizedTest
@@ -64,48 +64,49 @@ class DirectBetweenStepsTest {
         "/bin/sh, kill -KILL $$, 'exit status 137, for a process ended by signal 9 ('",
         "/no-such-shell, exit 3, exit status 12"
     })
-    void stepThatFailsTellsHowAndWhereItsOutputIs(String shell, String script, String words) throws Exception {
+    void result_failedHook_reportsCauseAndOutputFile(String shell, String script, String expectedPrefix)
+            throws Exception {
         Files.writeString(scripts.add("upgrade", ""), "#!" + shell + "\n" + script + "\n");
 
-        HookResult ended = awaitEnd(steps().start("upgrade"));
+        HookResult result = awaitResult(hooks().start("upgrade"));
 
-        assertFalse(ended.succeeded());
-        assertTrue(ended.message().startsWith(words), ended.message());
-        assertTrue(ended.message().contains(state().resolve("between.output").toString()), ended.message());
+        assertFalse(result.succeeded());
+        assertTrue(result.message().startsWith(expectedPrefix), result.message());
+        assertTrue(result.message().contains(state().resolve("between.output").toString()), result.message());
     }
 
     @Test
-    void beginReturnsAtOnceAndLinesComeWhileTheStepRuns() throws Exception {
+    void readNewLines_streamsOutputWhileRunning() throws Exception {
         scripts.add("upgrade", "echo begun\n" + scripts.awaitMarkerCommand("go") + "\necho through");
 
-        RunningHook step = steps().start("upgrade");
+        RunningHook hook = hooks().start("upgrade");
         List<String> lines = new ArrayList<>();
-        Await.until("the first line", AMPLE, () -> {
-            lines.addAll(step.readNewLines());
+        Await.until("the first line", TIMEOUT, () -> {
+            lines.addAll(hook.readNewLines());
             return lines.equals(List.of("begun"));
         });
-        assertEquals(Optional.empty(), step.result());
+        assertEquals(Optional.empty(), hook.result());
         Files.createFile(scripts.markerFile("go"));
 
-        assertTrue(awaitEnd(step).succeeded());
-        assertEquals(List.of("through"), step.readNewLines());
+        assertTrue(awaitResult(hook).succeeded());
+        assertEquals(List.of("through"), hook.readNewLines());
     }
 
     @Test
-    void longOutputComesInSeveralCalls() throws Exception {
+    void readNewLines_longOutput_isReturnedInBatches() throws Exception {
         scripts.add("upgrade", "seq 100000");
-        RunningHook step = steps().start("upgrade");
-        awaitEnd(step);
+        RunningHook hook = hooks().start("upgrade");
+        awaitResult(hook);
 
-        List<String> lines = step.readNewLines();
+        List<String> lines = hook.readNewLines();
 
         assertEquals("1", lines.get(0));
         assertTrue(lines.size() < 20_000, lines.size() + " lines");
-        assertEquals(lines.size() + 1, Integer.parseInt(step.readNewLines().get(0)), "whole lines, none left out");
+        assertEquals(lines.size() + 1, Integer.parseInt(hook.readNewLines().get(0)), "whole lines, none left out");
     }
 
     @Test
-    void linesAreFitForATerminalAndAReport() {
+    void sanitize_replacesControlCharactersAndTruncates() {
         assertEquals("?[31mred?[0m\ttab?", Hooks.sanitize("\u001b[31mred\u001b[0m\ttab\r"));
         assertEquals("x".repeat(1000), Hooks.sanitize("x".repeat(1000)));
         // No character is cut in half.
@@ -115,65 +116,65 @@ class DirectBetweenStepsTest {
     }
 
     @Test
-    void theNextAgentFindsAStepThatStillRunsButNotHowItEnds() throws Exception {
+    void findRunning_afterAgentRestart_findsHookButNotExitStatus() throws Exception {
         scripts.add(
                 "upgrade",
                 "echo begun; touch " + scripts.markerFile("runs") + "\n" + scripts.awaitMarkerCommand("go")
                         + "\nexit 7");
-        steps().start("upgrade");
-        Await.until("the step runs", AMPLE, () -> Files.exists(scripts.markerFile("runs")));
+        hooks().start("upgrade");
+        Await.until("the step runs", TIMEOUT, () -> Files.exists(scripts.markerFile("runs")));
 
-        RunningHook left = steps().findRunning("upgrade").orElseThrow();
-        assertEquals(Optional.empty(), left.result());
-        assertEquals(List.of("begun"), left.readNewLines());
+        RunningHook recovered = hooks().findRunning("upgrade").orElseThrow();
+        assertEquals(Optional.empty(), recovered.result());
+        assertEquals(List.of("begun"), recovered.readNewLines());
         Files.createFile(scripts.markerFile("go"));
-        HookResult ended = awaitEnd(left);
-        assertFalse(ended.succeeded(), "only its parent has learned how it ended");
-        assertTrue(ended.message().startsWith("exit status unknown"), ended.message());
-        assertEquals(Optional.empty(), steps().findRunning("upgrade").map(RunningHook::name));
+        HookResult result = awaitResult(recovered);
+        assertFalse(result.succeeded(), "only its parent has learned how it ended");
+        assertTrue(result.message().startsWith("exit status unknown"), result.message());
+        assertEquals(Optional.empty(), hooks().findRunning("upgrade").map(RunningHook::name));
     }
 
     @Test
-    void processesThatAStepLeavesAreEnded() throws Exception {
+    void stop_killsLeftoverProcesses() throws Exception {
         scripts.add("upgrade", "sleep 600 & exit 0");
-        RunningHook step = steps().start("upgrade");
-        assertTrue(awaitEnd(step).succeeded());
+        RunningHook hook = hooks().start("upgrade");
+        assertTrue(awaitResult(hook).succeeded());
         assertEquals(1, processes().size());
 
-        UnitException e = assertThrows(UnitException.class, () -> steps().start("upgrade"));
+        UnitException e = assertThrows(UnitException.class, () -> hooks().start("upgrade"));
         assertTrue(e.getMessage().contains("is still running"), e.getMessage());
-        step.stop(AMPLE);
+        hook.stop(TIMEOUT);
 
         assertEquals(List.of(), processes());
-        assertTrue(step.result().orElseThrow().succeeded());
+        assertTrue(hook.result().orElseThrow().succeeded());
     }
 
     @Test
-    void oneStepAtATime() throws Exception {
+    void start_anotherHookRunning_fails() throws Exception {
         scripts.add("upgrade", scripts.awaitMarkerCommand("never"));
         scripts.add("another", "touch " + scripts.markerFile("another-ran"));
-        steps().start("upgrade");
+        hooks().start("upgrade");
 
-        UnitException e = assertThrows(UnitException.class, () -> steps().start("another"));
+        UnitException e = assertThrows(UnitException.class, () -> hooks().start("another"));
 
         assertTrue(e.getMessage().contains("is still running"), e.getMessage());
         assertFalse(Files.exists(scripts.markerFile("another-ran")));
-        assertEquals(Optional.of("upgrade"), steps().findRunning("upgrade").map(RunningHook::name));
+        assertEquals(Optional.of("upgrade"), hooks().findRunning("upgrade").map(RunningHook::name));
     }
 
     @Test
-    void stepWithAnObstacleIsNotBegun() throws Exception {
+    void start_blocked_doesNotRunHook() throws Exception {
         scripts.chmod(scripts.add("upgrade", "touch " + scripts.markerFile("ran")), "rwxrwxr-x");
 
-        UnitException e = assertThrows(UnitException.class, () -> steps().start("upgrade"));
+        UnitException e = assertThrows(UnitException.class, () -> hooks().start("upgrade"));
 
-        assertEquals(steps().blocker("upgrade"), Optional.of(e.getMessage()));
-        assertEquals(Optional.empty(), steps().findRunning("upgrade").map(RunningHook::name));
+        assertEquals(hooks().blocker("upgrade"), Optional.of(e.getMessage()));
+        assertEquals(Optional.empty(), hooks().findRunning("upgrade").map(RunningHook::name));
         assertFalse(Files.exists(scripts.markerFile("ran")));
     }
 
     /** The steps as another process of the agent sees them. */
-    private DirectBetweenSteps steps() throws UnitException {
+    private DirectBetweenSteps hooks() throws UnitException {
         return new DirectBetweenSteps(scripts.directory(), directory.resolve("state"));
     }
 
@@ -186,8 +187,8 @@ class DirectBetweenStepsTest {
         return new DetachedProcesses("the step", "STEP_BY_ETCD_AGENT_IN", state).running();
     }
 
-    private static HookResult awaitEnd(RunningHook step) {
-        return Await.until("the step " + step.name() + " is over", AMPLE, step::result, Optional::isPresent)
+    private static HookResult awaitResult(RunningHook hook) {
+        return Await.until("the step " + hook.name() + " is over", TIMEOUT, hook::result, Optional::isPresent)
                 .orElseThrow();
     }
 }

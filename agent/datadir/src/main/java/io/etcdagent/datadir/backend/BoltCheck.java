@@ -3,8 +3,8 @@ package io.etcdagent.datadir.backend;
 import com.google.protobuf.ByteString;
 import io.avaje.jsonb.Json;
 import io.etcdagent.datadir.Corruption;
+import io.etcdagent.datadir.CorruptionCollector;
 import io.etcdagent.datadir.CorruptionException;
-import io.etcdagent.datadir.Corruptions;
 import java.io.IOException;
 import java.util.HashSet;
 import java.util.List;
@@ -24,36 +24,36 @@ public final class BoltCheck {
      * The result, as {@code db check -o json} prints it.
      *
      * @param usedPages the pages of all trees, and the two meta pages
-     * @param checksumFits whether the checksum of a snapshot matches; empty for other files, which have none
-     * @param damageCount how many places are damaged
-     * @param damages the first of them
+     * @param checksumValid whether the checksum of a snapshot matches; empty for other files, which have none
+     * @param corruptionCount how many places are damaged
+     * @param corruptions the first of them
      */
     @Json
-    public record Result(
+    public record CheckResult(
             String file,
-            boolean sound,
+            boolean valid,
             long usedPages,
             long freePages,
             long buckets,
             long entries,
-            Optional<Boolean> checksumFits,
-            long damageCount,
-            List<Corruption> damages) {}
+            Optional<Boolean> checksumValid,
+            long corruptionCount,
+            List<Corruption> corruptions) {}
 
     /** The buckets without which etcd finds no data. Every etcd since 3.0 creates them at its first start. */
-    private static final Set<String> NEEDED = Set.of("key", "meta");
+    private static final Set<String> REQUIRED_BUCKETS = Set.of("key", "meta");
 
     /** A snapshot has a multiple of this length, plus the checksum. etcdutl recognises snapshots in the same way. */
-    private static final int SECTOR = 512;
+    private static final int SECTOR_BYTES = 512;
 
-    private static final int DIGESTED_AT_ONCE = 1 << 20;
+    private static final int DIGEST_CHUNK_BYTES = 1 << 20;
 
     private final BoltFile file;
     private final BoltFile.Meta meta;
     private final EntryCheck entryCheck;
-    private final Corruptions corruptions = new Corruptions();
-    private final BoltFile.Walk walk;
-    private final Set<String> names = new HashSet<>();
+    private final CorruptionCollector collector = new CorruptionCollector();
+    private final BoltFile.TreeWalker walk;
+    private final Set<String> bucketNames = new HashSet<>();
     private long entries;
 
     /** Checks what etcd wrote into an entry; bbolt does not care about that. */
@@ -72,43 +72,44 @@ public final class BoltCheck {
         this.file = file;
         this.meta = file.meta();
         this.entryCheck = entryCheck;
-        this.walk = file.new Walk(corruptions);
+        this.walk = file.new TreeWalker(collector);
     }
 
-    static Result of(BoltFile file, EntryCheck entryCheck) throws IOException {
+    static CheckResult of(BoltFile file, EntryCheck entryCheck) throws IOException {
         return new BoltCheck(file, entryCheck).run();
     }
 
-    private Result run() throws IOException {
+    private CheckResult run() throws IOException {
         for (int page = 0; page < 2; page++) {
             int number = page;
-            reportDamage(() -> file.meta(number));
+            reportCorruption(() -> file.meta(number));
         }
         long pages = file.length() / meta.pageSize();
         if (pages < meta.highWater()) {
-            found(
+            report(
                     file.length(),
                     "the file ends here, with " + pages + " pages, and " + meta.highWater() + " were written");
         }
-        reportDamage(() -> walk.below(file.page(meta.root()), "the list of buckets", 0, null, null, this::bucket));
-        if (!names.containsAll(NEEDED)) {
-            found(
+        reportCorruption(() ->
+                walk.visitSubtree(file.page(meta.root()), "the list of buckets", 0, null, null, this::checkBucket));
+        if (!bucketNames.containsAll(REQUIRED_BUCKETS)) {
+            report(
                     0,
                     "etcd's buckets key and meta are not both here, so it would find no data: this is a copy of"
                             + " a running etcd's file that is torn, or not etcd's at all");
         }
-        Optional<Boolean> checksumFits = checksumFits();
-        long usedPages = walk.used.cardinality() + 2L;
-        return new Result(
+        Optional<Boolean> checksumValid = checksumValid();
+        long usedPages = walk.visitedPages.cardinality() + 2L;
+        return new CheckResult(
                 file.path().toString(),
-                corruptions.count() == 0,
+                collector.count() == 0,
                 usedPages,
                 Math.max(0, meta.highWater() - usedPages),
-                names.size(),
+                bucketNames.size(),
                 entries,
-                checksumFits,
-                corruptions.count(),
-                corruptions.first());
+                checksumValid,
+                collector.count(),
+                collector.retained());
     }
 
     @FunctionalInterface
@@ -116,26 +117,26 @@ public final class BoltCheck {
         void run() throws IOException, CorruptionException;
     }
 
-    private void found(long offset, String problem) {
-        corruptions.accept(file.corrupt(offset, problem).corruption());
+    private void report(long offset, String problem) {
+        collector.accept(file.corrupt(offset, problem).corruption());
     }
 
-    private void reportDamage(Check check) throws IOException {
+    private void reportCorruption(Check check) throws IOException {
         try {
             check.run();
         } catch (CorruptionException e) {
-            corruptions.accept(e.corruption());
+            collector.accept(e.corruption());
         }
     }
 
     /** Checks a bucket with all its entries. etcd has no buckets within buckets. */
-    private void bucket(Page list, int place) throws IOException, CorruptionException {
-        String name = list.key(place).toStringUtf8();
-        if (!list.isBucket(place)) {
-            throw list.corrupt(place, "an entry lies in the list of buckets");
+    private void checkBucket(Page rootPage, int bucketIndex) throws IOException, CorruptionException {
+        String name = rootPage.key(bucketIndex).toStringUtf8();
+        if (!rootPage.isBucket(bucketIndex)) {
+            throw rootPage.corrupt(bucketIndex, "an entry lies in the list of buckets");
         }
-        names.add(name);
-        walk.below(file.root(list, place), "bucket " + name, 0, null, null, (page, index) -> {
+        bucketNames.add(name);
+        walk.visitSubtree(file.root(rootPage, bucketIndex), "bucket " + name, 0, null, null, (page, index) -> {
             if (page.isBucket(index)) {
                 throw page.corrupt(index, "a bucket lies in bucket " + name + ", where etcd has none");
             }
@@ -144,22 +145,22 @@ public final class BoltCheck {
         });
     }
 
-    private Optional<Boolean> checksumFits() throws IOException {
+    private Optional<Boolean> checksumValid() throws IOException {
         long end = file.length();
-        if (end % SECTOR != SnapshotChecksum.BYTES) {
+        if (end % SECTOR_BYTES != SnapshotChecksum.BYTES) {
             return Optional.empty();
         }
         SnapshotChecksum checksum = new SnapshotChecksum(end - SnapshotChecksum.BYTES);
-        reportDamage(() -> {
-            for (long at = 0; at < end; at += DIGESTED_AT_ONCE) {
-                checksum.update(file.read(at, (int) Math.min(DIGESTED_AT_ONCE, end - at))
+        reportCorruption(() -> {
+            for (long position = 0; position < end; position += DIGEST_CHUNK_BYTES) {
+                checksum.update(file.read(position, (int) Math.min(DIGEST_CHUNK_BYTES, end - position))
                         .asReadOnlyByteBuffer());
             }
         });
-        boolean fits = checksum.mismatch().isEmpty();
-        if (!fits) {
-            found(end - 1, "the checksum does not match: the snapshot was changed after it was taken");
+        boolean matches = checksum.mismatch().isEmpty();
+        if (!matches) {
+            report(end - 1, "the checksum does not match: the snapshot was changed after it was taken");
         }
-        return Optional.of(fits);
+        return Optional.of(matches);
     }
 }

@@ -32,26 +32,26 @@ import org.jspecify.annotations.Nullable;
  */
 public final class BoltFile implements Closeable {
 
-    private static final int META = 64;
-    private static final int META_SUMMED = 56;
+    private static final int META_BYTES = 64;
+    private static final int META_CHECKSUM_OFFSET = 56;
     private static final long META_MAGIC = 0xED0CDAEDL;
 
     /** Trees in etcd are three to five pages deep. */
-    private static final int DEEPEST = 16;
+    private static final int MAX_DEPTH = 16;
 
     /** If the first meta page is not valid, bbolt looks for the second behind a page of one of these sizes. */
-    private static final int SMALLEST_GUESS = 1 << 10;
+    private static final int MIN_PROBED_PAGE_SIZE = 1 << 10;
 
-    private static final int LARGEST_GUESS = 1 << 25;
+    private static final int MAX_PROBED_PAGE_SIZE = 1 << 25;
 
     /**
      * A leaf has up to four large values. A value has up to 1.5 MiB, or up to 10 MB if etcd is configured to accept
      * more.
      */
-    private static final int LONGEST_PAGE = 1 << 28;
+    private static final int MAX_PAGE_BYTES = 1 << 28;
 
     /** The program that unpacks a file, by its first bytes in hexadecimal. */
-    private static final Map<String, String> COMPRESSED = Map.of(
+    private static final Map<String, String> DECOMPRESSORS = Map.of(
             "1f8b", "gunzip",
             "504b0304", "unzip",
             "28b52ffd", "unzstd",
@@ -59,7 +59,7 @@ public final class BoltFile implements Closeable {
             "425a68", "bunzip2",
             "04224d18", "unlz4");
 
-    private static final Comparator<ByteString> ORDER = ByteString.unsignedLexicographicalComparator();
+    private static final Comparator<ByteString> KEY_ORDER = ByteString.unsignedLexicographicalComparator();
 
     /**
      * The content of a meta page.
@@ -78,7 +78,7 @@ public final class BoltFile implements Closeable {
          *
          * @throws IOException if the entry is not as etcd writes it, and for no other reason
          */
-        void entry(ByteString key, ByteString value) throws IOException;
+        void visit(ByteString key, ByteString value) throws IOException;
     }
 
     private static final String SQLITE_HEADER =
@@ -93,11 +93,11 @@ public final class BoltFile implements Closeable {
     private BoltFile(Path path, FileChannel channel) throws IOException, CorruptionException {
         this.path = path;
         this.channel = channel;
-        refuseOtherKinds();
+        rejectOtherFormats();
         this.pageSize = findPageSize();
         this.metaPages = metaPages();
-        this.meta = metas().stream()
-                .max((one, other) -> Long.compareUnsigned(one.transaction(), other.transaction()))
+        this.meta = validMetas().stream()
+                .max((a, b) -> Long.compareUnsigned(a.transaction(), b.transaction()))
                 .orElseThrow(() -> corrupt(0, "neither meta page is valid any more: the file was changed just now"));
     }
 
@@ -141,7 +141,7 @@ public final class BoltFile implements Closeable {
     }
 
     /** The valid meta pages, in the order of their numbers. */
-    public List<Meta> metas() {
+    public List<Meta> validMetas() {
         List<Meta> valid = new ArrayList<>();
         for (int page = 0; page < 2; page++) {
             try {
@@ -154,7 +154,10 @@ public final class BoltFile implements Closeable {
     }
 
     Meta meta(int page) throws CorruptionException {
-        return meta(page, (long) page * pageSize + Page.HEADER, metaPages.substring(page * META, (page + 1) * META));
+        return meta(
+                page,
+                (long) page * pageSize + Page.HEADER_BYTES,
+                metaPages.substring(page * META_BYTES, (page + 1) * META_BYTES));
     }
 
     CorruptionException corrupt(long offset, String problem) {
@@ -171,15 +174,15 @@ public final class BoltFile implements Closeable {
     public long walk(String bucket, EntryVisitor visitor, Consumer<Corruption> corruptions)
             throws IOException, CorruptionException {
         Optional<Page> root = bucket(bucket, corruptions);
-        Walk walk = new Walk(corruptions);
+        TreeWalker walker = new TreeWalker(corruptions);
         if (root.isPresent()) {
-            walk.below(root.get(), "bucket " + bucket, 0, null, null, (page, index) -> {
+            walker.visitSubtree(root.get(), "bucket " + bucket, 0, null, null, (page, index) -> {
                 if (!page.isBucket(index)) {
                     page.visit(index, visitor);
                 }
             });
         }
-        return (long) walk.used.cardinality() * pageSize;
+        return (long) walker.visitedPages.cardinality() * pageSize;
     }
 
     /** The last key of a bucket; empty if there is none, or no such bucket. */
@@ -190,8 +193,8 @@ public final class BoltFile implements Closeable {
         }
         Page page = root.get();
         for (int depth = 0; !page.leaf; depth++) {
-            if (depth == DEEPEST) {
-                throw page.corrupt(0, "the tree of bucket " + bucket + " is more than " + DEEPEST + " pages deep");
+            if (depth == MAX_DEPTH) {
+                throw page.corrupt(0, "the tree of bucket " + bucket + " is more than " + MAX_DEPTH + " pages deep");
             }
             page = page(page.child(page.count - 1));
         }
@@ -204,17 +207,18 @@ public final class BoltFile implements Closeable {
      */
     private Optional<Page> bucket(String name, Consumer<Corruption> corruptions)
             throws IOException, CorruptionException {
-        ByteString wanted = ByteString.copyFromUtf8(name);
-        record Place(Page page, int index) {}
-        List<Place> found = new ArrayList<>();
-        new Walk(corruptions).below(page(meta.root()), "the list of buckets", 0, null, null, (page, index) -> {
-            if (page.key(index).equals(wanted) && page.isBucket(index)) {
-                found.add(new Place(page, index));
-            }
-        });
-        return found.isEmpty()
+        ByteString bucketName = ByteString.copyFromUtf8(name);
+        record Element(Page page, int index) {}
+        List<Element> matches = new ArrayList<>();
+        new TreeWalker(corruptions)
+                .visitSubtree(page(meta.root()), "the list of buckets", 0, null, null, (page, index) -> {
+                    if (page.key(index).equals(bucketName) && page.isBucket(index)) {
+                        matches.add(new Element(page, index));
+                    }
+                });
+        return matches.isEmpty()
                 ? Optional.empty()
-                : Optional.of(root(found.get(0).page(), found.get(0).index()));
+                : Optional.of(root(matches.get(0).page(), matches.get(0).index()));
     }
 
     /**
@@ -222,14 +226,15 @@ public final class BoltFile implements Closeable {
      */
     Page root(Page page, int index) throws IOException, CorruptionException {
         ByteString bucket = page.value(index);
-        if (bucket.size() < Page.HEADER) {
+        if (bucket.size() < Page.HEADER_BYTES) {
             throw page.corrupt(index, "a bucket has " + bucket.size() + " bytes, fewer than every bucket has");
         }
-        long root = Page.numbers(bucket).getLong(0);
+        long root = Page.littleEndian(bucket).getLong(0);
         if (root != 0) {
             return page(root);
         }
-        Page inline = new Page(path, 0, page.valueOffset(index) + Page.HEADER, bucket.substring(Page.HEADER));
+        Page inline =
+                new Page(path, 0, page.valueOffset(index) + Page.HEADER_BYTES, bucket.substring(Page.HEADER_BYTES));
         if (!inline.leaf) {
             throw page.corrupt(index, "a bucket within an element is a branch, which leads nowhere");
         }
@@ -249,10 +254,10 @@ public final class BoltFile implements Closeable {
                     "the file refers to page " + Long.toUnsignedString(id) + ", but only pages 2 to "
                             + (meta.highWater() - 1) + " are in use");
         }
-        ByteString first = read(id * pageSize, pageSize);
-        long overflow = Integer.toUnsignedLong(Page.numbers(first).getInt(12));
+        ByteString firstPage = read(id * pageSize, pageSize);
+        long overflow = Integer.toUnsignedLong(Page.littleEndian(firstPage).getInt(12));
         if (overflow == 0) {
-            return first;
+            return firstPage;
         }
         long length = (1 + overflow) * pageSize;
         if (overflow >= meta.highWater() - id) {
@@ -260,7 +265,7 @@ public final class BoltFile implements Closeable {
                     id * pageSize + 12,
                     "page " + id + " is said to run over into " + overflow + " pages, beyond the last that is used");
         }
-        if (length > LONGEST_PAGE) {
+        if (length > MAX_PAGE_BYTES) {
             throw corrupt(
                     id * pageSize + 12,
                     "page " + id + " is said to have " + length + " bytes, more than etcd's values take");
@@ -289,27 +294,28 @@ public final class BoltFile implements Closeable {
     }
 
     private ByteString metaPages() throws IOException, CorruptionException {
-        return read(Page.HEADER, META).concat(read((long) pageSize + Page.HEADER, META));
+        return read(Page.HEADER_BYTES, META_BYTES).concat(read((long) pageSize + Page.HEADER_BYTES, META_BYTES));
     }
 
     /**
      * Refuses empty, compressed and SQLite files. Operators mistake them for a backend file, and the message says what they
      * are.
      */
-    private void refuseOtherKinds() throws IOException, CorruptionException {
+    private void rejectOtherFormats() throws IOException, CorruptionException {
         if (channel.size() == 0) {
             throw corrupt(0, "the file is empty");
         }
-        String begin = HexFormat.of()
-                .formatHex(read(0, (int) Math.min(Page.HEADER, channel.size())).toByteArray());
-        if (begin.equals(SQLITE_HEADER)) {
+        String header = HexFormat.of()
+                .formatHex(read(0, (int) Math.min(Page.HEADER_BYTES, channel.size()))
+                        .toByteArray());
+        if (header.equals(SQLITE_HEADER)) {
             throw new IOException(path + " is a SQLite database, not a backend file of etcd. k3s uses one instead of"
                     + " etcd, unless it runs with --cluster-init. To read it: sqlite3 " + path + " .tables");
         }
-        for (Map.Entry<String, String> kind : COMPRESSED.entrySet()) {
-            if (begin.startsWith(kind.getKey())) {
+        for (Map.Entry<String, String> format : DECOMPRESSORS.entrySet()) {
+            if (header.startsWith(format.getKey())) {
                 throw corrupt(
-                        0, "the file is compressed; unpack it first (" + kind.getValue() + ") and check the result");
+                        0, "the file is compressed; unpack it first (" + format.getValue() + ") and check the result");
             }
         }
     }
@@ -319,49 +325,53 @@ public final class BoltFile implements Closeable {
      * for, because its place depends on the page size.
      */
     private int findPageSize() throws IOException, CorruptionException {
-        Corruption first;
+        Corruption firstError;
         try {
-            return meta(0, Page.HEADER, read(Page.HEADER, META)).pageSize();
+            return meta(0, Page.HEADER_BYTES, read(Page.HEADER_BYTES, META_BYTES))
+                    .pageSize();
         } catch (CorruptionException e) {
-            first = e.corruption();
+            firstError = e.corruption();
         }
-        for (int guess = SMALLEST_GUESS; guess <= LARGEST_GUESS; guess <<= 1) {
+        for (int candidate = MIN_PROBED_PAGE_SIZE; candidate <= MAX_PROBED_PAGE_SIZE; candidate <<= 1) {
             try {
-                long offset = (long) guess + Page.HEADER;
-                if (meta(1, offset, read(offset, META)).pageSize() == guess) {
-                    return guess;
+                long offset = (long) candidate + Page.HEADER_BYTES;
+                if (meta(1, offset, read(offset, META_BYTES)).pageSize() == candidate) {
+                    return candidate;
                 }
             } catch (CorruptionException e) {
                 // Pages may be larger.
             }
         }
-        throw corrupt(first.offset(), "no meta page is valid, so the data cannot be found (" + first.problem() + ")");
+        throw corrupt(
+                firstError.offset(),
+                "no meta page is valid, so the data cannot be found (" + firstError.problem() + ")");
     }
 
     private Meta meta(int page, long offset, ByteString bytes) throws CorruptionException {
-        ByteBuffer meta = Page.numbers(bytes);
-        if (Page.unsigned(meta, 0) != META_MAGIC) {
+        ByteBuffer meta = Page.littleEndian(bytes);
+        if (Page.readUint32(meta, 0) != META_MAGIC) {
             throw corrupt(
                     offset,
                     "meta page " + page + " does not begin as one of bbolt: "
-                            + Long.toHexString(Page.unsigned(meta, 0)));
+                            + Long.toHexString(Page.readUint32(meta, 0)));
         }
         // 64-bit FNV-1a.
-        long sum = 0xcbf29ce484222325L;
-        for (int at = 0; at < META_SUMMED; at++) {
-            sum = (sum ^ (meta.get(at) & 0xff)) * 0x100000001b3L;
+        long checksum = 0xcbf29ce484222325L;
+        for (int position = 0; position < META_CHECKSUM_OFFSET; position++) {
+            checksum = (checksum ^ (meta.get(position) & 0xff)) * 0x100000001b3L;
         }
-        if (meta.getLong(META_SUMMED) != sum) {
+        if (meta.getLong(META_CHECKSUM_OFFSET) != checksum) {
             throw corrupt(
-                    offset + META_SUMMED,
-                    "the checksum of meta page " + page + " is " + Long.toHexString(meta.getLong(META_SUMMED))
-                            + ", and of its bytes " + Long.toHexString(sum));
+                    offset + META_CHECKSUM_OFFSET,
+                    "the checksum of meta page " + page + " is " + Long.toHexString(meta.getLong(META_CHECKSUM_OFFSET))
+                            + ", and of its bytes " + Long.toHexString(checksum));
         }
         if (meta.getInt(4) != 2) {
             throw corrupt(
-                    offset + 4, "meta page " + page + " is of version " + Page.unsigned(meta, 4) + "; only 2 is known");
+                    offset + 4,
+                    "meta page " + page + " is of version " + Page.readUint32(meta, 4) + "; only 2 is known");
         }
-        long size = Page.unsigned(meta, 8);
+        long size = Page.readUint32(meta, 8);
         if (size < 512 || size > 1 << 20 || Long.bitCount(size) != 1) {
             throw corrupt(offset + 8, "meta page " + page + " says that a page has " + size + " bytes");
         }
@@ -377,21 +387,21 @@ public final class BoltFile implements Closeable {
 
     @FunctionalInterface
     interface ElementVisitor {
-        void element(Page page, int index) throws IOException, CorruptionException;
+        void visit(Page page, int index) throws IOException, CorruptionException;
     }
 
     /**
      * Walks through trees and never visits a page twice, so it terminates whatever the file contains. It reports
      * damaged pages and keys out of order, and continues after them.
      */
-    final class Walk {
+    final class TreeWalker {
 
         /** The pages that were visited, including their overflow pages. */
-        final BitSet used = new BitSet();
+        final BitSet visitedPages = new BitSet();
 
         private final Consumer<Corruption> corruptions;
 
-        Walk(Consumer<Corruption> corruptions) {
+        TreeWalker(Consumer<Corruption> corruptions) {
             this.corruptions = corruptions;
         }
 
@@ -402,7 +412,7 @@ public final class BoltFile implements Closeable {
          * @param low the least key that is allowed; null if there is no limit
          * @param high all keys must be less than this; null if there is no limit
          */
-        void below(
+        void visitSubtree(
                 Page page,
                 String tree,
                 int depth,
@@ -411,22 +421,22 @@ public final class BoltFile implements Closeable {
                 ElementVisitor visitor)
                 throws IOException {
             try {
-                enter(page, tree, depth);
+                markVisited(page, tree, depth);
             } catch (CorruptionException e) {
                 corruptions.accept(e.corruption());
                 return;
             }
-            ByteString last = null;
+            ByteString previousKey = null;
             for (int index = 0; index < page.count; index++) {
                 ByteString key = page.key(index);
                 try {
-                    checkOrder(page, index, tree, last, low, high);
-                    last = key;
+                    checkOrder(page, index, tree, previousKey, low, high);
+                    previousKey = key;
                     if (page.leaf) {
-                        visitor.element(page, index);
+                        visitor.visit(page, index);
                     } else {
-                        ByteString next = index + 1 < page.count ? page.key(index + 1) : high;
-                        below(page(page.child(index)), tree, depth + 1, key, next, visitor);
+                        ByteString nextKey = index + 1 < page.count ? page.key(index + 1) : high;
+                        visitSubtree(page(page.child(index)), tree, depth + 1, key, nextKey, visitor);
                     }
                 } catch (CorruptionException e) {
                     corruptions.accept(e.corruption());
@@ -434,9 +444,9 @@ public final class BoltFile implements Closeable {
             }
         }
 
-        private void enter(Page page, String tree, int depth) throws CorruptionException {
-            if (depth == DEEPEST) {
-                throw page.corrupt(0, "the tree of " + tree + " is more than " + DEEPEST + " pages deep");
+        private void markVisited(Page page, String tree, int depth) throws CorruptionException {
+            if (depth == MAX_DEPTH) {
+                throw page.corrupt(0, "the tree of " + tree + " is more than " + MAX_DEPTH + " pages deep");
             }
             if (depth > 0 && page.count == 0) {
                 throw page.corrupt(0, "page " + page.id + " of " + tree + " is empty");
@@ -445,11 +455,11 @@ public final class BoltFile implements Closeable {
             if (page.id != 0) {
                 int from = Math.toIntExact(page.id);
                 int to = from + page.bytes.size() / pageSize;
-                int known = used.nextSetBit(from);
-                if (known >= 0 && known < to) {
+                int overlap = visitedPages.nextSetBit(from);
+                if (overlap >= 0 && overlap < to) {
                     throw page.corrupt(0, "page " + page.id + " is in use already elsewhere");
                 }
-                used.set(from, to);
+                visitedPages.set(from, to);
             }
         }
 
@@ -457,20 +467,20 @@ public final class BoltFile implements Closeable {
                 Page page,
                 int index,
                 String tree,
-                @Nullable ByteString last,
+                @Nullable ByteString previousKey,
                 @Nullable ByteString low,
                 @Nullable ByteString high) {
             ByteString key = page.key(index);
-            String trouble = last != null && ORDER.compare(key, last) <= 0
+            String problem = previousKey != null && KEY_ORDER.compare(key, previousKey) <= 0
                     ? "does not come after the one before it"
-                    : low != null && ORDER.compare(key, low) < 0
+                    : low != null && KEY_ORDER.compare(key, low) < 0
                             ? "belongs before the page in which it is"
-                            : high != null && ORDER.compare(key, high) >= 0
+                            : high != null && KEY_ORDER.compare(key, high) >= 0
                                     ? "belongs behind the page in which it is"
                                     : "";
-            if (!trouble.isEmpty()) {
+            if (!problem.isEmpty()) {
                 corruptions.accept(
-                        page.corrupt(index, "a key of " + tree + ' ' + trouble).corruption());
+                        page.corrupt(index, "a key of " + tree + ' ' + problem).corruption());
             }
         }
     }

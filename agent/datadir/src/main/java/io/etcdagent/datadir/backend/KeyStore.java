@@ -4,8 +4,8 @@ import com.google.protobuf.ByteString;
 import com.google.protobuf.CodedInputStream;
 import com.google.protobuf.UnsafeByteOperations;
 import io.avaje.jsonb.Json;
+import io.etcdagent.datadir.CorruptionCollector;
 import io.etcdagent.datadir.CorruptionException;
-import io.etcdagent.datadir.Corruptions;
 import io.etcdagent.datadir.ProtoMessage;
 import io.etcdagent.datadir.StoredMember;
 import io.etcdagent.datadir.wal.LockTable;
@@ -37,7 +37,7 @@ public final class KeyStore {
     private static final int REVISION = 17;
 
     private final BoltFile file;
-    private final Corruptions corruptions = new Corruptions();
+    private final CorruptionCollector corruptions = new CorruptionCollector();
 
     private KeyStore(BoltFile file) {
         this.file = file;
@@ -56,7 +56,7 @@ public final class KeyStore {
      *
      * @param corruptions the damaged parts, which are missing in the value
      */
-    public record Result<T>(T value, Corruptions corruptions) {}
+    public record Result<T>(T value, CorruptionCollector corruptions) {}
 
     /**
      * Reads from a file in its state after one commit.
@@ -134,7 +134,7 @@ public final class KeyStore {
         Compaction compaction = compaction();
         return new Info(
                 file.path().toString(),
-                LockTable.ofKernel().holds(file.path()),
+                LockTable.system().isLocked(file.path()),
                 file.length(),
                 meta.pageSize(),
                 meta.highWater() * meta.pageSize(),
@@ -312,12 +312,12 @@ public final class KeyStore {
     }
 
     /** Checks every page and every entry. */
-    public BoltCheck.Result check() throws IOException {
+    public BoltCheck.CheckResult check() throws IOException {
         return check(() -> {});
     }
 
     /** Like {@link #check()}, and calls {@code beforeEntry} for each entry, which may throw to end the check. */
-    public BoltCheck.Result check(Runnable beforeEntry) throws IOException {
+    public BoltCheck.CheckResult check(Runnable beforeEntry) throws IOException {
         return BoltCheck.of(file, (bucket, key, value) -> {
             beforeEntry.run();
             switch (bucket) {

@@ -14,18 +14,18 @@ import java.nio.file.Path;
  */
 final class Page {
 
-    static final int HEADER = 16;
+    static final int HEADER_BYTES = 16;
     private static final int BRANCH = 0x01;
     private static final int LEAF = 0x02;
     private static final int META = 0x04;
     private static final int FREELIST = 0x10;
-    private static final int ELEMENT = 16;
+    private static final int ELEMENT_BYTES = 16;
 
     /**
      * Enough for thousands of etcd's short keys. All branches on the way to a leaf are in memory at once, so they must
      * be small.
      */
-    private static final int LONGEST_BRANCH = 1 << 20;
+    private static final int MAX_BRANCH_BYTES = 1 << 20;
 
     final long id;
     final boolean leaf;
@@ -33,7 +33,7 @@ final class Page {
     final ByteString bytes;
     private final Path file;
     private final long offset;
-    private final ByteBuffer numbers;
+    private final ByteBuffer buffer;
 
     /**
      * @param id the page number that the header must contain; 0 for the page of a small bucket, which is in an element
@@ -44,48 +44,48 @@ final class Page {
         this.id = id;
         this.offset = offset;
         this.bytes = bytes;
-        this.numbers = numbers(bytes);
-        if (bytes.size() < HEADER) {
+        this.buffer = littleEndian(bytes);
+        if (bytes.size() < HEADER_BYTES) {
             throw corruptAt(0, "a page has " + bytes.size() + " bytes, fewer than every page has");
         }
-        if (numbers.getLong(0) != id) {
-            throw corruptAt(0, "page " + id + " has the number " + Long.toUnsignedString(numbers.getLong(0)));
+        if (buffer.getLong(0) != id) {
+            throw corruptAt(0, "page " + id + " has the number " + Long.toUnsignedString(buffer.getLong(0)));
         }
-        int flags = numbers.getShort(8) & 0xffff;
+        int flags = buffer.getShort(8) & 0xffff;
         if (flags != LEAF && flags != BRANCH) {
-            throw corruptAt(8, "page " + id + " is " + kind(flags) + ", but should be a leaf or a branch");
+            throw corruptAt(8, "page " + id + " is " + describeType(flags) + ", but should be a leaf or a branch");
         }
         this.leaf = flags == LEAF;
-        this.count = numbers.getShort(10) & 0xffff;
+        this.count = buffer.getShort(10) & 0xffff;
         checkElements();
     }
 
     private void checkElements() throws CorruptionException {
-        if (!leaf && (count == 0 || bytes.size() > LONGEST_BRANCH)) {
+        if (!leaf && (count == 0 || bytes.size() > MAX_BRANCH_BYTES)) {
             throw corruptAt(
                     10, "page " + id + " is a branch of " + bytes.size() + " bytes that leads to " + count + " pages");
         }
-        long end = HEADER + (long) count * ELEMENT;
+        long end = HEADER_BYTES + (long) count * ELEMENT_BYTES;
         if (end > bytes.size()) {
             throw corruptAt(10, "page " + id + " is said to have " + count + " elements, which do not fit into it");
         }
         // No element before this one overlaps another, or reaches beyond end.
         for (int index = 0; index < count; index++) {
-            long begin = begin(index);
+            long start = dataOffset(index);
             long length = keyLength(index) + valueLength(index);
             // An empty element may be anywhere, but within the page.
-            if ((length > 0 && begin < end) || length > bytes.size() - begin) {
+            if ((length > 0 && start < end) || length > bytes.size() - start) {
                 throw corrupt(
                         index,
-                        "element " + index + " of page " + id + " is said to lie from byte " + begin + " to "
-                                + (begin + length) + " of the page, where there is no room for it");
+                        "element " + index + " of page " + id + " is said to lie from byte " + start + " to "
+                                + (start + length) + " of the page, where there is no room for it");
             }
-            end = length > 0 ? begin + length : end;
+            end = length > 0 ? start + length : end;
         }
     }
 
     /** Describes the type of a page. */
-    private static String kind(int flags) {
+    private static String describeType(int flags) {
         return switch (flags) {
             case BRANCH -> "a branch";
             case LEAF -> "a leaf";
@@ -96,68 +96,68 @@ final class Page {
     }
 
     /** The bytes as little-endian numbers. */
-    static ByteBuffer numbers(ByteString bytes) {
+    static ByteBuffer littleEndian(ByteString bytes) {
         return bytes.asReadOnlyByteBuffer().slice().order(ByteOrder.LITTLE_ENDIAN);
     }
 
-    static long unsigned(ByteBuffer numbers, int at) {
-        return Integer.toUnsignedLong(numbers.getInt(at));
+    static long readUint32(ByteBuffer buffer, int position) {
+        return Integer.toUnsignedLong(buffer.getInt(position));
     }
 
-    private static int at(int index) {
-        return HEADER + index * ELEMENT;
+    private static int elementOffset(int index) {
+        return HEADER_BYTES + index * ELEMENT_BYTES;
     }
 
-    private long begin(int index) {
-        return at(index) + unsigned(numbers, at(index) + (leaf ? 4 : 0));
+    private long dataOffset(int index) {
+        return elementOffset(index) + readUint32(buffer, elementOffset(index) + (leaf ? 4 : 0));
     }
 
     private long keyLength(int index) {
-        return unsigned(numbers, at(index) + (leaf ? 8 : 4));
+        return readUint32(buffer, elementOffset(index) + (leaf ? 8 : 4));
     }
 
     private long valueLength(int index) {
-        return leaf ? unsigned(numbers, at(index) + 12) : 0;
+        return leaf ? readUint32(buffer, elementOffset(index) + 12) : 0;
     }
 
     ByteString key(int index) {
-        int begin = (int) begin(index);
-        return bytes.substring(begin, begin + (int) keyLength(index));
+        int start = (int) dataOffset(index);
+        return bytes.substring(start, start + (int) keyLength(index));
     }
 
     ByteString value(int index) {
-        int begin = (int) (begin(index) + keyLength(index));
-        return bytes.substring(begin, begin + (int) valueLength(index));
+        int start = (int) (dataOffset(index) + keyLength(index));
+        return bytes.substring(start, start + (int) valueLength(index));
     }
 
     /** Where a value begins in the file. */
     long valueOffset(int index) {
-        return offset + begin(index) + keyLength(index);
+        return offset + dataOffset(index) + keyLength(index);
     }
 
     boolean isBucket(int index) {
-        return (numbers.getInt(at(index)) & 1) != 0;
+        return (buffer.getInt(elementOffset(index)) & 1) != 0;
     }
 
     /** The page below an element of a branch. */
     long child(int index) {
-        return numbers.getLong(at(index) + 8);
+        return buffer.getLong(elementOffset(index) + 8);
     }
 
     /** Calls the visitor with an element of a leaf. */
     void visit(int index, BoltFile.EntryVisitor visitor) throws CorruptionException {
         try {
-            visitor.entry(key(index), value(index));
+            visitor.visit(key(index), value(index));
         } catch (IOException e) {
             throw corrupt(index, String.valueOf(e.getMessage()));
         }
     }
 
     CorruptionException corrupt(int index, String problem) {
-        return corruptAt(at(index), problem);
+        return corruptAt(elementOffset(index), problem);
     }
 
-    private CorruptionException corruptAt(int at, String problem) {
-        return new CorruptionException(new Corruption(file.toString(), offset + at, problem));
+    private CorruptionException corruptAt(int position, String problem) {
+        return new CorruptionException(new Corruption(file.toString(), offset + position, problem));
     }
 }

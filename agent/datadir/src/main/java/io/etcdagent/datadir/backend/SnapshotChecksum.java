@@ -16,13 +16,13 @@ public final class SnapshotChecksum {
     public static final int BYTES = 32;
 
     private final MessageDigest digest;
-    private final byte[] sent = new byte[BYTES];
-    private int sentBytes;
-    private long left;
+    private final byte[] expected = new byte[BYTES];
+    private int expectedLength;
+    private long remainingBytes;
 
-    /** @param backendBytes the length of the backend file, without the checksum */
-    public SnapshotChecksum(long backendBytes) {
-        this.left = backendBytes;
+    /** @param databaseBytes the length of the backend file, without the checksum */
+    public SnapshotChecksum(long databaseBytes) {
+        this.remainingBytes = databaseBytes;
         try {
             this.digest = MessageDigest.getInstance("SHA-256");
         } catch (NoSuchAlgorithmException e) {
@@ -31,34 +31,34 @@ public final class SnapshotChecksum {
     }
 
     /** Adds the next part of the snapshot. The position of the buffer stays. */
-    public void update(ByteBuffer part) {
-        int ofBackend = (int) Math.min(left, part.remaining());
-        digest.update(part.slice(part.position(), ofBackend));
-        left -= ofBackend;
-        int ofChecksum = Math.min(part.remaining() - ofBackend, BYTES - sentBytes);
-        part.get(part.position() + ofBackend, sent, sentBytes, ofChecksum);
-        sentBytes += ofChecksum;
+    public void update(ByteBuffer chunk) {
+        int dataLength = (int) Math.min(remainingBytes, chunk.remaining());
+        digest.update(chunk.slice(chunk.position(), dataLength));
+        remainingBytes -= dataLength;
+        int checksumLength = Math.min(chunk.remaining() - dataLength, BYTES - expectedLength);
+        chunk.get(chunk.position() + dataLength, expected, expectedLength, checksumLength);
+        expectedLength += checksumLength;
     }
 
     /** Compares the checksums once the whole snapshot was read. Returns how they differ; empty if they match. */
     public Optional<String> mismatch() {
-        byte[] found;
+        byte[] actual;
         try {
-            found = ((MessageDigest) digest.clone()).digest();
+            actual = ((MessageDigest) digest.clone()).digest();
         } catch (CloneNotSupportedException e) {
             throw new IllegalStateException("Java's own SHA-256 can be cloned", e);
         }
         HexFormat hex = HexFormat.of();
-        return MessageDigest.isEqual(found, sent)
+        return MessageDigest.isEqual(actual, expected)
                 ? Optional.empty()
-                : Optional.of("its SHA-256 is " + hex.formatHex(found) + ", but etcd sent " + hex.formatHex(sent));
+                : Optional.of("its SHA-256 is " + hex.formatHex(actual) + ", but etcd sent " + hex.formatHex(expected));
     }
 
     /**
      * The SHA-256 of the whole snapshot, checksum included, in lower-case hexadecimal as {@code sha256sum} prints it.
      * Call it last, because it resets the digest.
      */
-    public String ofWhole() {
-        return HexFormat.of().formatHex(digest.digest(sent));
+    public String snapshotSha256() {
+        return HexFormat.of().formatHex(digest.digest(expected));
     }
 }

@@ -16,7 +16,7 @@ import java.util.stream.Stream;
 public final class LockTable {
 
     /** Kind, mode, access, process, device and inode (proc_locks(5)). */
-    private static final Pattern WRITER =
+    private static final Pattern WRITE_LOCK =
             Pattern.compile("\\d+: (?:OFDLCK|FLOCK|POSIX) +\\w+ +WRITE +\\S+ ([0-9a-f]+):([0-9a-f]+):(\\d+) .*");
 
     private final Path table;
@@ -33,27 +33,27 @@ public final class LockTable {
     }
 
     /** The list of this machine. */
-    public static LockTable ofKernel() {
+    public static LockTable system() {
         return new LockTable(Path.of("/proc/locks"));
     }
 
     /** Whether a process holds a write lock on the file; false if that is not known. */
-    public boolean holds(Path file) {
-        return writer(file).orElse(false);
+    public boolean isLocked(Path file) {
+        return findWriteLock(file).orElse(false);
     }
 
     /** Whether no process holds a write lock on the file; false if that is not known. */
-    public boolean free(Path file) {
-        return writer(file).filter(held -> !held).isPresent();
+    public boolean isUnlocked(Path file) {
+        return findWriteLock(file).filter(held -> !held).isPresent();
     }
 
     /** Whether a process holds a write lock on the file; empty if that is not known. */
-    private Optional<Boolean> writer(Path file) {
+    private Optional<Boolean> findWriteLock(Path file) {
         try (BufferedReader lines = Files.newBufferedReader(table)) {
             String inode = String.valueOf(Files.getAttribute(file, "unix:ino"));
             Optional<String> device = device(file);
             return Optional.of(lines.lines()
-                    .map(WRITER::matcher)
+                    .map(WRITE_LOCK::matcher)
                     .filter(Matcher::matches)
                     .filter(lock -> lock.group(3).equals(inode))
                     .anyMatch(lock ->

@@ -4,9 +4,9 @@ import com.google.protobuf.CodedInputStream;
 import com.google.protobuf.InvalidProtocolBufferException;
 import io.avaje.jsonb.Json;
 import io.etcdagent.datadir.MemberFiles;
-import io.etcdagent.datadir.wal.WalDamage.Etcd;
-import io.etcdagent.datadir.wal.WalDamage.Kind;
-import io.etcdagent.datadir.wal.WalReader.Place;
+import io.etcdagent.datadir.wal.WalCorruption.EtcdAction;
+import io.etcdagent.datadir.wal.WalCorruption.Kind;
+import io.etcdagent.datadir.wal.WalReader.WalPosition;
 import java.io.BufferedInputStream;
 import java.io.IOException;
 import java.io.InputStream;
@@ -31,11 +31,11 @@ import java.util.zip.CheckedInputStream;
  *
  * @param memberId the member to which the log belongs; empty if that could not be read
  * @param hardState the newest; empty if there is none
- * @param endsAt the end of the last record that belongs to the log
+ * @param end the end of the last record that belongs to the log
  * @param startSnapshot from which etcd starts: the newest snapshot that is undamaged, in the log, and known to be
  *     committed; empty if etcd starts with the first entry
- * @param startsUpTo the last entry that etcd has when it starts
- * @param possible whether log and snapshots allow etcd to start
+ * @param lastIndexAtStart the last entry that etcd has when it starts
+ * @param startable whether log and snapshots allow etcd to start
  */
 @Json
 public record WalSummary(
@@ -45,18 +45,18 @@ public record WalSummary(
         Optional<String> clusterId,
         Optional<Entries> entries,
         Optional<HardState> hardState,
-        Place endsAt,
-        List<WalDamage> damage,
+        WalPosition end,
+        List<WalCorruption> corruptions,
         Optional<String> startSnapshot,
-        long startsUpTo,
-        boolean possible) {
+        long lastIndexAtStart,
+        boolean startable) {
 
     /** The last entries of the log, with none missing between them. */
     @Json
     public record Entries(long firstIndex, long firstTerm, long lastIndex, long lastTerm) {
 
         /** Adds an entry. It replaces all entries from its index on (Raft, section 5.3). */
-        private Entries with(long index, long term) {
+        private Entries append(long index, long term) {
             return isLess(index, firstIndex) || isLess(lastIndex + 1, index)
                     ? new Entries(index, term, index, term)
                     : new Entries(firstIndex, index == firstIndex ? term : firstTerm, index, term);
@@ -77,7 +77,7 @@ public record WalSummary(
         void check() throws IOException;
     }
 
-    private static final Pattern SNAPSHOT = Pattern.compile("[0-9a-f]{16}-[0-9a-f]{16}\\.snap");
+    private static final Pattern SNAPSHOT_NAME = Pattern.compile("[0-9a-f]{16}-[0-9a-f]{16}\\.snap");
 
     /** The member to which the log belongs, with its ids as numbers. */
     public Optional<WalRecord.Metadata> identity() {
@@ -86,10 +86,10 @@ public record WalSummary(
     }
 
     /** The term of the last entry that etcd has when it starts. */
-    public long startsUpToTerm() {
-        return entries.filter(all -> all.lastIndex() == startsUpTo)
+    public long lastTermAtStart() {
+        return entries.filter(range -> range.lastIndex() == lastIndexAtStart)
                 .map(Entries::lastTerm)
-                .or(() -> startSnapshot.map(name -> number(name, 0)))
+                .or(() -> startSnapshot.map(name -> parseNameField(name, 0)))
                 .orElse(0L);
     }
 
@@ -98,9 +98,9 @@ public record WalSummary(
      *
      * @throws IOException if part of the log or of the snapshots cannot be read: what seems to be missing may be there
      */
-    public static WalSummary of(MemberFiles where, LockTable locks, TimeLimit limit) throws IOException {
-        Builder builder = new Builder(where);
-        try (WalReader reader = WalReader.open(where.wal(), locks)) {
+    public static WalSummary of(MemberFiles files, LockTable locks, TimeLimit limit) throws IOException {
+        Builder builder = new Builder(files);
+        try (WalReader reader = WalReader.open(files.wal(), locks)) {
             Optional<WalRecord> record = reader.next();
             while (record.isPresent()) {
                 builder.add(record.get());
@@ -112,37 +112,37 @@ public record WalSummary(
     }
 
     /** The two numbers that make up the name of a segment or a snapshot. */
-    private static long number(String name, int which) {
-        return Long.parseUnsignedLong(name.substring(17 * which, 17 * which + 16), 16);
+    private static long parseNameField(String name, int fieldIndex) {
+        return Long.parseUnsignedLong(name.substring(17 * fieldIndex, 17 * fieldIndex + 16), 16);
     }
 
-    private static boolean isLess(long one, long other) {
-        return Long.compareUnsigned(one, other) < 0;
+    private static boolean isLess(long a, long b) {
+        return Long.compareUnsigned(a, b) < 0;
     }
 
-    private static String text(long number) {
+    private static String unsigned(long number) {
         return Long.toUnsignedString(number);
     }
 
     /** Collects the summary while the log is read. */
     private static final class Builder {
 
-        private final MemberFiles where;
+        private final MemberFiles files;
 
         /** The names of the snapshot files, the newest first. */
         private final List<String> snapshots = new ArrayList<>();
 
         private final Set<String> snapshotsInLog = new HashSet<>();
-        private final List<WalDamage> damage = new ArrayList<>();
+        private final List<WalCorruption> corruptions = new ArrayList<>();
         private Optional<WalRecord.Metadata> identity = Optional.empty();
         private Optional<WalRecord.HardState> hardState = Optional.empty();
         private Optional<Entries> entries = Optional.empty();
 
         /** Lists the snapshots. That must come before reading the log, which then has a record of each. */
-        Builder(MemberFiles where) throws IOException {
-            this.where = where;
-            if (!Files.notExists(where.snap())) {
-                snapshots.addAll(MemberFiles.names(where.snap(), SNAPSHOT));
+        Builder(MemberFiles files) throws IOException {
+            this.files = files;
+            if (!Files.notExists(files.snap())) {
+                snapshots.addAll(MemberFiles.listNames(files.snap(), SNAPSHOT_NAME));
                 Collections.reverse(snapshots);
             }
         }
@@ -157,41 +157,42 @@ public record WalSummary(
             } else if (record instanceof WalRecord.Entry entry) {
                 long index = entry.index();
                 long term = entry.term();
-                entries = Optional.of(entries.map(before -> before.with(index, term))
+                entries = Optional.of(entries.map(range -> range.append(index, term))
                         .orElseGet(() -> new Entries(index, term, index, term)));
             }
         }
 
         WalSummary build(WalReader reader) throws IOException {
-            reader.damage().ifPresent(damage::add);
+            reader.corruption().ifPresent(corruptions::add);
             long commit = hardState.map(WalRecord.HardState::commit).orElse(0L);
             Optional<String> start = startSnapshot(commit);
-            long from = start.map(name -> number(name, 1)).orElse(0L);
+            long snapshotIndex = start.map(name -> parseNameField(name, 1)).orElse(0L);
             long last = entries.map(Entries::lastIndex)
-                    .filter(index -> !isLess(index, from))
-                    .orElse(from);
-            if (identity.isEmpty() && reader.damage().isEmpty()) {
-                found(Kind.METADATA, reader.place(), "the log ends without any record that says whose it is");
+                    .filter(index -> !isLess(index, snapshotIndex))
+                    .orElse(snapshotIndex);
+            if (identity.isEmpty() && reader.corruption().isEmpty()) {
+                addFatal(Kind.METADATA, reader.position(), "the log ends without any record that says whose it is");
             }
-            checkStart(reader.first(), start, from);
+            checkStart(reader.firstSegment(), start, snapshotIndex);
             if (isLess(last, commit)) {
-                found(
+                addFatal(
                         Kind.COMMIT_BEYOND_END,
-                        reader.place(),
-                        "the log knows entry " + text(commit) + " to be committed, and ends with " + text(last));
+                        reader.position(),
+                        "the log knows entry " + unsigned(commit) + " to be committed, and ends with "
+                                + unsigned(last));
             }
             return new WalSummary(
-                    where.wal().toString(),
-                    reader.live(),
-                    identity.map(known -> Long.toHexString(known.memberId())),
-                    identity.map(known -> Long.toHexString(known.clusterId())),
+                    files.wal().toString(),
+                    reader.isLive(),
+                    identity.map(metadata -> Long.toHexString(metadata.memberId())),
+                    identity.map(metadata -> Long.toHexString(metadata.clusterId())),
                     entries,
                     hardState.map(state -> new HardState(state.term(), Long.toHexString(state.vote()), state.commit())),
-                    reader.place(),
-                    damage,
+                    reader.position(),
+                    corruptions,
                     start,
                     last,
-                    damage.stream().noneMatch(each -> each.etcd() == Etcd.REFUSES));
+                    corruptions.stream().noneMatch(corruption -> corruption.etcdAction() == EtcdAction.REFUSE));
         }
 
         /**
@@ -200,31 +201,31 @@ public record WalSummary(
          */
         private Optional<String> startSnapshot(long commit) throws IOException {
             for (String name : snapshots) {
-                if (snapshotsInLog.contains(name) && !isLess(commit, number(name, 1))) {
-                    Path file = where.snap().resolve(name);
-                    if (isWhole(file)) {
+                if (snapshotsInLog.contains(name) && !isLess(commit, parseNameField(name, 1))) {
+                    Path file = files.snap().resolve(name);
+                    if (hasValidChecksum(file)) {
                         return Optional.of(name);
                     }
-                    damage.add(new WalDamage(
-                            Kind.SNAPSHOT, file.toString(), 0, "its checksum does not match", Etcd.PASSES_OVER));
+                    corruptions.add(new WalCorruption(
+                            Kind.SNAPSHOT, file.toString(), 0, "its checksum does not match", EtcdAction.SKIP));
                 }
             }
             return Optional.empty();
         }
 
         /** Whether a snapshot matches its checksum. It is a snappb.Snapshot: a checksum, and then the data. */
-        private static boolean isWhole(Path snapshot) throws IOException {
+        private static boolean hasValidChecksum(Path snapshot) throws IOException {
             try (InputStream bytes = new BufferedInputStream(Channels.newInputStream(MemberFiles.open(snapshot)))) {
-                boolean begins = bytes.read() == 1 << 3;
-                int stored = CodedInputStream.readRawVarint32(bytes.read(), bytes);
-                boolean goesOn = bytes.read() == ((2 << 3) | 2);
+                boolean hasCrcTag = bytes.read() == 1 << 3;
+                int storedCrc = CodedInputStream.readRawVarint32(bytes.read(), bytes);
+                boolean hasDataTag = bytes.read() == ((2 << 3) | 2);
                 int length = CodedInputStream.readRawVarint32(bytes.read(), bytes);
                 CheckedInputStream data = new CheckedInputStream(bytes, new CRC32C());
                 return data.transferTo(OutputStream.nullOutputStream()) == length
-                        && begins
-                        && goesOn
-                        && stored != 0
-                        && stored == (int) data.getChecksum().getValue();
+                        && hasCrcTag
+                        && hasDataTag
+                        && storedCrc != 0
+                        && storedCrc == (int) data.getChecksum().getValue();
             } catch (InvalidProtocolBufferException e) {
                 return false;
             }
@@ -234,23 +235,28 @@ public record WalSummary(
          * Checks that the log has every entry after the snapshot. etcd first looks for the segment by its name, and
          * then needs the entries.
          */
-        private void checkStart(String segment, Optional<String> start, long from) {
-            long named = number(segment, 1);
-            long first = entries.map(Entries::firstIndex).orElse(named);
-            if (isLess(from, named) || isLess(from + 1, first)) {
-                found(
-                        Kind.NO_START,
-                        new Place(segment, 0),
-                        "the log begins with entry " + text(isLess(named, first) ? first : named) + ", and "
+        private void checkStart(String segment, Optional<String> start, long snapshotIndex) {
+            long segmentIndex = parseNameField(segment, 1);
+            long first = entries.map(Entries::firstIndex).orElse(segmentIndex);
+            if (isLess(snapshotIndex, segmentIndex) || isLess(snapshotIndex + 1, first)) {
+                addFatal(
+                        Kind.MISSING_START,
+                        new WalPosition(segment, 0),
+                        "the log begins with entry " + unsigned(isLess(segmentIndex, first) ? first : segmentIndex)
+                                + ", and "
                                 + (start.isPresent()
-                                        ? "the newest snapshot to start from ends with entry " + text(from)
+                                        ? "the newest snapshot to start from ends with entry " + unsigned(snapshotIndex)
                                         : "no snapshot covers the entries before it"));
             }
         }
 
-        private void found(Kind kind, Place place, String problem) {
-            damage.add(new WalDamage(
-                    kind, where.wal().resolve(place.segment()).toString(), place.offset(), problem, Etcd.REFUSES));
+        private void addFatal(Kind kind, WalPosition position, String problem) {
+            corruptions.add(new WalCorruption(
+                    kind,
+                    files.wal().resolve(position.segment()).toString(),
+                    position.offset(),
+                    problem,
+                    EtcdAction.REFUSE));
         }
     }
 }

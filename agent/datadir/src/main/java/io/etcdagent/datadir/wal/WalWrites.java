@@ -1,7 +1,7 @@
 package io.etcdagent.datadir.wal;
 
 import io.etcdagent.datadir.ProtoMessage;
-import io.etcdagent.datadir.wal.WalDamage.Etcd;
+import io.etcdagent.datadir.wal.WalCorruption.EtcdAction;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.BitSet;
@@ -46,7 +46,8 @@ public final class WalWrites {
                     result.commitIndex = state.commit();
                 }
             }
-            Optional<WalDamage> corruption = reader.damage().filter(damage -> damage.etcd() == Etcd.REFUSES);
+            Optional<WalCorruption> corruption =
+                    reader.corruption().filter(candidate -> candidate.etcdAction() == EtcdAction.REFUSE);
             if (corruption.isPresent()) {
                 throw new IOException(corruption.get().toString());
             }

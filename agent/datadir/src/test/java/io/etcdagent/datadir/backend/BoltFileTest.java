@@ -7,8 +7,8 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.datadir.Corruption;
 import io.etcdagent.datadir.CorruptionException;
-import io.etcdagent.datadir.testing.BackendWriter;
-import io.etcdagent.datadir.testing.BackendWriter.Entry;
+import io.etcdagent.datadir.testing.BoltFileWriter;
+import io.etcdagent.datadir.testing.BoltFileWriter.Entry;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.ByteOrder;
@@ -31,29 +31,29 @@ class BoltFileTest {
 
     @ParameterizedTest
     @ValueSource(ints = {512, 1024, 4096, 16384, 65536})
-    void pagesOfAnySizeAreRead(int pageSize) throws Exception {
-        Path file = file(writer(pageSize, 3)
+    void walk_supportsAllPageSizes(int pageSize) throws Exception {
+        Path file = writeFile(writer(pageSize, 3)
                 .bucket("b", entries(100, 40))
-                .inline("i", entries(3, 4))
+                .inlineBucket("i", entries(3, 4))
                 .write());
         assertEquals(keys(100), read(file, "b"));
         assertEquals(keys(3), read(file, "i"));
-        assertSound(file);
+        assertValid(file);
     }
 
     @Test
-    void whereOneMetaPageIsDamagedTheOtherCounts() throws Exception {
-        byte[] sound = writer(4096, 10).bucket("b", entries(10, 10)).write();
-        try (BoltFile backend = BoltFile.open(file(sound))) {
-            assertEquals(7, backend.meta().transaction(), "the later one");
+    void open_oneCorruptMetaPage_usesTheOther() throws Exception {
+        byte[] validBytes = writer(4096, 10).bucket("b", entries(10, 10)).write();
+        try (BoltFile boltFile = BoltFile.open(writeFile(validBytes))) {
+            assertEquals(7, boltFile.meta().transaction(), "the later one");
         }
         for (int page = 0; page < 2; page++) {
-            byte[] bytes = sound.clone();
+            byte[] bytes = validBytes.clone();
             bytes[page * 4096 + 16 + 40] ^= 1;
-            Path file = file(bytes);
-            try (BoltFile backend = BoltFile.open(file)) {
-                assertEquals(7 - page, backend.meta().transaction());
-                assertEquals(4096, backend.meta().pageSize());
+            Path file = writeFile(bytes);
+            try (BoltFile boltFile = BoltFile.open(file)) {
+                assertEquals(7 - page, boltFile.meta().transaction());
+                assertEquals(4096, boltFile.meta().pageSize());
             }
             assertEquals(keys(10), read(file, "b"));
             List<String> findings = check(file);
@@ -63,11 +63,11 @@ class BoltFileTest {
     }
 
     @Test
-    void withoutAValidMetaPageNothingIsRead() throws Exception {
+    void open_bothMetaPagesCorrupt_fails() throws Exception {
         byte[] bytes = writer(4096, 10).bucket("b", entries(10, 10)).write();
         bytes[16 + 40] ^= 1;
         bytes[4096 + 16 + 40] ^= 1;
-        Path file = file(bytes);
+        Path file = writeFile(bytes);
         String problem = assertThrows(CorruptionException.class, () -> BoltFile.open(file))
                 .corruption()
                 .problem();
@@ -75,36 +75,36 @@ class BoltFileTest {
     }
 
     @Test
-    void aCycleOfPagesIsDamageAndTheRestIsRead() throws Exception {
+    void walk_pageCycle_reportsCorruptionAndContinues() throws Exception {
         byte[] bytes = writer(512, 4).bucket("b", entries(16, 10)).write();
         // Pages 2 to 5 are leaves, and page 6 is the branch above them. This makes the branch its own second child.
         ByteBuffer.wrap(bytes).order(ByteOrder.LITTLE_ENDIAN).putLong(6 * 512 + 16 + 16 + 8, 6);
-        Path file = file(bytes);
-        List<String> damages = new ArrayList<>();
-        List<String> read = read(file, "b", damages);
-        assertTrue(read.containsAll(keys(16).subList(0, 4)), read::toString);
-        assertTrue(read.containsAll(keys(16).subList(8, 16)), read::toString);
-        assertFalse(damages.isEmpty());
+        Path file = writeFile(bytes);
+        List<String> problems = new ArrayList<>();
+        List<String> actualKeys = read(file, "b", problems);
+        assertTrue(actualKeys.containsAll(keys(16).subList(0, 4)), actualKeys::toString);
+        assertTrue(actualKeys.containsAll(keys(16).subList(8, 16)), actualKeys::toString);
+        assertFalse(problems.isEmpty());
         assertTrue(check(file).contains("page 6 is in use already elsewhere"));
     }
 
     @Test
-    void keysOutOfOrderAreDamage() throws Exception {
+    void check_keysOutOfOrder_reportsCorruption() throws Exception {
         byte[] bytes = writer(512, 4).bucket("b", entries(16, 10)).write();
-        int second = indexOf(bytes, "key-005");
-        bytes[second + 6] = '9';
+        int keyOffset = indexOf(bytes, "key-005");
+        bytes[keyOffset + 6] = '9';
         assertEquals(
                 List.of(
                         "a key of bucket b belongs behind the page in which it is",
                         "a key of bucket b does not come after the one before it"),
-                check(file(bytes)));
+                check(writeFile(bytes)));
     }
 
     @Test
-    void aBranchOrLeafMayRunOverIntoManyPages() throws Exception {
-        Path file = file(writer(4096, 4).bucket("b", entries(4, 200_000)).write());
+    void walk_supportsOverflowPages() throws Exception {
+        Path file = writeFile(writer(4096, 4).bucket("b", entries(4, 200_000)).write());
         assertEquals(keys(4), read(file, "b"));
-        assertSound(file);
+        assertValid(file);
     }
 
     /** Files that operators mistake for a backend file. */
@@ -113,8 +113,8 @@ class BoltFileTest {
         "'', the file is empty",
         "PK\3\4 and so on, the file is compressed; unpack it first (unzip) and check the result"
     })
-    void forAnotherKindOfFileTheMessageNamesTheKind(String content, String problem) throws Exception {
-        Path file = file(content.getBytes(StandardCharsets.ISO_8859_1));
+    void open_otherFileFormat_namesTheFormat(String content, String problem) throws Exception {
+        Path file = writeFile(content.getBytes(StandardCharsets.ISO_8859_1));
         assertEquals(
                 problem,
                 assertThrows(CorruptionException.class, () -> BoltFile.open(file))
@@ -124,9 +124,9 @@ class BoltFileTest {
 
     /** A copy of a running etcd's file can look like this, if its beginning is older than the rest. */
     @Test
-    void aFileInWhichEtcdWouldFindNoDataIsNotSound() throws Exception {
-        Path file = file(new BackendWriter(4096, 4)
-                .inline("meta", List.of())
+    void check_requiredBucketMissing_reportsTornCopy() throws Exception {
+        Path file = writeFile(new BoltFileWriter(4096, 4)
+                .inlineBucket("meta", List.of())
                 .bucket("b", entries(4, 10))
                 .write());
         assertEquals(keys(4), read(file, "b"));
@@ -136,8 +136,10 @@ class BoltFileTest {
     }
 
     /** A writer that has already added the buckets of every etcd. */
-    private static BackendWriter writer(int pageSize, int perPage) {
-        return new BackendWriter(pageSize, perPage).inline("key", List.of()).inline("meta", List.of());
+    private static BoltFileWriter writer(int pageSize, int perPage) {
+        return new BoltFileWriter(pageSize, perPage)
+                .inlineBucket("key", List.of())
+                .inlineBucket("meta", List.of());
     }
 
     private static int indexOf(byte[] bytes, String text) {
@@ -156,32 +158,35 @@ class BoltFileTest {
                 .toList();
     }
 
-    private Path file(byte[] bytes) throws IOException {
+    private Path writeFile(byte[] bytes) throws IOException {
         return Files.write(Files.createTempFile(directory, "backend", ".db"), bytes);
     }
 
     private static List<String> read(Path file, String bucket) throws Exception {
-        List<String> damages = new ArrayList<>();
-        List<String> keys = read(file, bucket, damages);
-        assertEquals(List.of(), damages);
+        List<String> problems = new ArrayList<>();
+        List<String> keys = read(file, bucket, problems);
+        assertEquals(List.of(), problems);
         return keys;
     }
 
-    private static List<String> read(Path file, String bucket, List<String> damages) throws Exception {
+    private static List<String> read(Path file, String bucket, List<String> problems) throws Exception {
         List<String> keys = new ArrayList<>();
-        try (BoltFile backend = BoltFile.open(file)) {
-            backend.walk(bucket, (key, value) -> keys.add(key.toStringUtf8()), damage -> damages.add(damage.problem()));
+        try (BoltFile boltFile = BoltFile.open(file)) {
+            boltFile.walk(
+                    bucket,
+                    (key, value) -> keys.add(key.toStringUtf8()),
+                    corruption -> problems.add(corruption.problem()));
         }
         return keys;
     }
 
-    private static void assertSound(Path file) throws Exception {
+    private static void assertValid(Path file) throws Exception {
         assertEquals(List.of(), check(file));
     }
 
     private static List<String> check(Path file) throws Exception {
-        try (BoltFile backend = BoltFile.open(file)) {
-            return BoltCheck.of(backend, (bucket, key, value) -> {}).damages().stream()
+        try (BoltFile boltFile = BoltFile.open(file)) {
+            return BoltCheck.of(boltFile, (bucket, key, value) -> {}).corruptions().stream()
                     .map(Corruption::problem)
                     .toList();
         }

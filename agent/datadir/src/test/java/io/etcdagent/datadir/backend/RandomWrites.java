@@ -5,7 +5,7 @@ import io.etcd.jetcd.api.DeleteRangeRequest;
 import io.etcd.jetcd.api.PutRequest;
 import io.etcd.jetcd.api.RequestOp;
 import io.etcd.jetcd.api.TxnRequest;
-import io.etcdagent.datadir.testing.Etcd;
+import io.etcdagent.datadir.testing.EtcdFixture;
 import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
 import java.util.HashSet;
@@ -16,15 +16,15 @@ import java.util.Set;
 /** Puts, overwrites and deletes random keys, many in each transaction. The same seed gives the same writes. */
 final class RandomWrites {
 
-    private static final int AT_ONCE = 100;
+    private static final int OPS_PER_TRANSACTION = 100;
     private static final List<String> KINDS = List.of("pods", "services", "events", "leases");
 
-    private final Etcd etcd;
+    private final EtcdFixture etcd;
     private final Random random;
     private final List<byte[]> keys = new ArrayList<>();
     private final List<Long> leases = new ArrayList<>();
 
-    RandomWrites(Etcd etcd, long seed) {
+    RandomWrites(EtcdFixture etcd, long seed) {
         this.etcd = etcd;
         this.random = new Random(seed);
     }
@@ -35,20 +35,20 @@ final class RandomWrites {
      */
     long put(int count) {
         if (leases.size() < 20) {
-            leases.add(etcd.grant(3600 + leases.size()));
+            leases.add(etcd.grantLease(3600 + leases.size()));
         }
         long revision = 0;
-        int left = count;
-        while (left > 0) {
+        int remaining = count;
+        while (remaining > 0) {
             TxnRequest.Builder writes = TxnRequest.newBuilder();
             Set<String> touched = new HashSet<>();
-            for (int n = 0; n < AT_ONCE; n++) {
-                int what = random.nextInt(10);
-                byte[] key = what < 7 || keys.isEmpty() ? fresh() : keys.get(random.nextInt(keys.size()));
+            for (int n = 0; n < OPS_PER_TRANSACTION; n++) {
+                int choice = random.nextInt(10);
+                byte[] key = choice < 7 || keys.isEmpty() ? newKey() : keys.get(random.nextInt(keys.size()));
                 if (!touched.add(new String(key, StandardCharsets.ISO_8859_1))) {
                     continue;
                 }
-                if (what == 9) {
+                if (choice == 9) {
                     writes.addSuccess(RequestOp.newBuilder()
                             .setRequestDeleteRange(
                                     DeleteRangeRequest.newBuilder().setKey(ByteString.copyFrom(key))));
@@ -56,10 +56,10 @@ final class RandomWrites {
                     writes.addSuccess(RequestOp.newBuilder()
                             .setRequestPut(PutRequest.newBuilder()
                                     .setKey(ByteString.copyFrom(key))
-                                    .setValue(ByteString.copyFrom(value()))
+                                    .setValue(ByteString.copyFrom(randomValue()))
                                     .setLease(
                                             random.nextInt(10) == 0 ? leases.get(random.nextInt(leases.size())) : 0)));
-                    left -= what < 7 ? 1 : 0;
+                    remaining -= choice < 7 ? 1 : 0;
                 }
             }
             revision = etcd.write(writes.build());
@@ -71,7 +71,7 @@ final class RandomWrites {
         return leases;
     }
 
-    private byte[] fresh() {
+    private byte[] newKey() {
         byte[] key;
         if (random.nextInt(20) == 0) {
             key = new byte[1 + random.nextInt(40)];
@@ -85,7 +85,7 @@ final class RandomWrites {
         return key;
     }
 
-    private byte[] value() {
+    private byte[] randomValue() {
         int kind = random.nextInt(1000);
         byte[] value = new byte[kind == 0 ? 40_000 : kind < 50 ? 0 : random.nextInt(200)];
         random.nextBytes(value);

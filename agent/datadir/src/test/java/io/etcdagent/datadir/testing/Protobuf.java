@@ -9,11 +9,11 @@ final class Protobuf {
     private Protobuf() {}
 
     static byte[] message(byte[]... fields) {
-        ByteString all = ByteString.EMPTY;
+        ByteString result = ByteString.EMPTY;
         for (byte[] field : fields) {
-            all = all.concat(ByteString.copyFrom(field));
+            result = result.concat(ByteString.copyFrom(field));
         }
-        return all.toByteArray();
+        return result.toByteArray();
     }
 
     static byte[] number(int field, long value) {

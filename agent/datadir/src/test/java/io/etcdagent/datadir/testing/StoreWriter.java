@@ -4,7 +4,7 @@ import static io.etcdagent.datadir.testing.Protobuf.bytes;
 import static io.etcdagent.datadir.testing.Protobuf.message;
 import static io.etcdagent.datadir.testing.Protobuf.number;
 
-import io.etcdagent.datadir.testing.BackendWriter.Entry;
+import io.etcdagent.datadir.testing.BoltFileWriter.Entry;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
@@ -18,7 +18,7 @@ import java.util.Map;
  */
 public final class StoreWriter {
 
-    private static final String MEMBER =
+    private static final String MEMBER_JSON =
             "{\"id\":8987654321,\"peerURLs\":[\"http://10.0.0.1:2380\"],\"name\":\"etcd-1\","
                     + "\"clientURLs\":[\"http://10.0.0.1:2379\"]}";
 
@@ -41,7 +41,7 @@ public final class StoreWriter {
 
     public StoreWriter put(String key, byte[] value, long lease) {
         revision++;
-        long[] state = states.computeIfAbsent(key, fresh -> new long[] {revision, 0});
+        long[] state = states.computeIfAbsent(key, ignored -> new long[] {revision, 0});
         state[1]++;
         byte[] message = message(
                 bytes(1, key.getBytes(StandardCharsets.ISO_8859_1)),
@@ -50,21 +50,21 @@ public final class StoreWriter {
                 number(4, state[1]),
                 bytes(5, value),
                 lease == 0 ? new byte[0] : number(6, lease));
-        changes.add(Entry.of(name(revision, ""), message));
+        changes.add(Entry.of(revisionKey(revision, ""), message));
         return this;
     }
 
     public StoreWriter delete(String key) {
         revision++;
         states.remove(key);
-        changes.add(Entry.of(name(revision, "t"), bytes(1, key.getBytes(StandardCharsets.ISO_8859_1))));
+        changes.add(Entry.of(revisionKey(revision, "t"), bytes(1, key.getBytes(StandardCharsets.ISO_8859_1))));
         return this;
     }
 
     /** Adds the entry without a value that {@code snapshot restore --bump-revision} writes. */
     public StoreWriter bump(long amount) {
         revision += amount;
-        changes.add(Entry.of(name(revision, ""), new byte[0]));
+        changes.add(Entry.of(revisionKey(revision, ""), new byte[0]));
         return this;
     }
 
@@ -74,9 +74,9 @@ public final class StoreWriter {
     }
 
     /** Records that the history before a revision was compacted, but removes nothing. */
-    public StoreWriter compacted(long before) {
+    public StoreWriter compacted(long compactRevision) {
         for (String name : List.of("scheduledCompactRev", "finishedCompactRev")) {
-            meta.add(Entry.of(name.getBytes(StandardCharsets.UTF_8), name(before, "")));
+            meta.add(Entry.of(name.getBytes(StandardCharsets.UTF_8), revisionKey(compactRevision, "")));
         }
         return this;
     }
@@ -86,22 +86,22 @@ public final class StoreWriter {
         meta.add(Entry.of(
                 "consistent_index".getBytes(StandardCharsets.UTF_8),
                 ByteBuffer.allocate(8).putLong(revision + 3).array()));
-        return new BackendWriter(4096, 50)
+        return new BoltFileWriter(4096, 50)
                 .bucket("key", changes)
                 .bucket("lease", leases)
-                .bucket("members", List.of(new Entry(member, MEMBER)))
+                .bucket("members", List.of(new Entry(member, MEMBER_JSON)))
                 .bucket("meta", meta)
-                .inline("members_removed", List.of(new Entry("abcdef", "removed")))
-                .inline("cluster", List.of(new Entry("clusterVersion", "3.5.0")))
+                .inlineBucket("members_removed", List.of(new Entry("abcdef", "removed")))
+                .inlineBucket("cluster", List.of(new Entry("clusterVersion", "3.5.0")))
                 .write();
     }
 
-    private static byte[] name(long revision, String mark) {
-        return ByteBuffer.allocate(17 + mark.length())
+    private static byte[] revisionKey(long revision, String suffix) {
+        return ByteBuffer.allocate(17 + suffix.length())
                 .putLong(revision)
                 .put((byte) '_')
                 .putLong(0)
-                .put(mark.getBytes(StandardCharsets.ISO_8859_1))
+                .put(suffix.getBytes(StandardCharsets.ISO_8859_1))
                 .array();
     }
 }

@@ -15,12 +15,12 @@ final class LockTableTest {
     @TempDir
     Path directory;
 
-    private boolean holds(String kind, String access) throws IOException {
-        return holds(kind, access, "fe:01", "");
+    private boolean isLocked(String kind, String access) throws IOException {
+        return isLocked(kind, access, "fe:01", "");
     }
 
     /** @param mounts the content of mountinfo */
-    private boolean holds(String kind, String access, String device, String mounts) throws IOException {
+    private boolean isLocked(String kind, String access, String device, String mounts) throws IOException {
         Path file = Files.writeString(directory.resolve("segment"), "");
         Object inode = Files.getAttribute(file, "unix:ino");
         Path table = Files.writeString(
@@ -28,27 +28,27 @@ final class LockTableTest {
                 "1: POSIX  ADVISORY  READ 77 00:1a:1 0 EOF\n2: " + kind + " ADVISORY  " + access + " -1 " + device + ":"
                         + inode + " 0 EOF\n2: -> POSIX  ADVISORY  WRITE 9 fe:01:2 0 EOF\n");
         LockTable locks = new LockTable(table, Files.writeString(directory.resolve("mounts"), mounts));
-        assertEquals(!locks.holds(file), locks.free(file));
-        return locks.holds(file);
+        assertEquals(!locks.isLocked(file), locks.isUnlocked(file));
+        return locks.isLocked(file);
     }
 
     @Test
-    void aFileOfTheSameNumberOnAnotherDeviceIsAnother() throws IOException {
+    void isLocked_sameInodeOnOtherDevice_isFalse() throws IOException {
         long device = (Long) Files.getAttribute(directory, "unix:dev");
         long major = device >> 8 & 0xfff;
         long minor = device & 0xff;
         String mounts = "28 1 " + major + ":" + minor + " / / rw - ext4 /dev/vda rw\n";
-        assertTrue(holds("FLOCK ", "WRITE", Long.toHexString(major) + ":" + Long.toHexString(minor), mounts));
-        assertFalse(holds("FLOCK ", "WRITE", "77:77", mounts));
-        assertTrue(holds("FLOCK ", "WRITE", "77:77", ""), "on btrfs there is no device to compare");
+        assertTrue(isLocked("FLOCK ", "WRITE", Long.toHexString(major) + ":" + Long.toHexString(minor), mounts));
+        assertFalse(isLocked("FLOCK ", "WRITE", "77:77", mounts));
+        assertTrue(isLocked("FLOCK ", "WRITE", "77:77", ""), "on btrfs there is no device to compare");
     }
 
     @Test
-    void onlyAWriterOfThatFileIsAnEtcdThatRuns() throws IOException {
-        assertTrue(holds("OFDLCK", "WRITE"));
-        assertTrue(holds("FLOCK ", "WRITE"));
-        assertFalse(holds("OFDLCK", "READ "));
-        assertFalse(new LockTable(directory.resolve("none")).holds(directory));
-        assertFalse(new LockTable(directory.resolve("none")).free(directory));
+    void isLocked_requiresWriteLockOnFile() throws IOException {
+        assertTrue(isLocked("OFDLCK", "WRITE"));
+        assertTrue(isLocked("FLOCK ", "WRITE"));
+        assertFalse(isLocked("OFDLCK", "READ "));
+        assertFalse(new LockTable(directory.resolve("none")).isLocked(directory));
+        assertFalse(new LockTable(directory.resolve("none")).isUnlocked(directory));
     }
 }

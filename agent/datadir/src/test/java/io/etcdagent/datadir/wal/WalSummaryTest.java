@@ -6,7 +6,7 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.datadir.MemberFiles;
-import io.etcdagent.datadir.testing.WalFiles;
+import io.etcdagent.datadir.testing.WalWriter;
 import io.etcdagent.datadir.wal.WalSummary.Entries;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -24,8 +24,8 @@ import org.junit.jupiter.params.provider.ValueSource;
 /** Summaries of logs that are damaged or unusual, and hard to get from a real etcd. */
 final class WalSummaryTest {
 
-    private static final int SOME_ZEROS = 4096;
-    private static final String FIRST = "0000000000000000-0000000000000000.wal";
+    private static final int PADDING_BYTES = 4096;
+    private static final String FIRST_SEGMENT = "0000000000000000-0000000000000000.wal";
 
     @TempDir
     Path directory;
@@ -33,57 +33,57 @@ final class WalSummaryTest {
     @TempDir
     Path snapshots;
 
-    private WalFiles wal = new WalFiles(Path.of(""));
+    private WalWriter wal = new WalWriter(Path.of(""));
 
     @BeforeEach
-    void begin() {
-        wal = new WalFiles(directory);
+    void setUp() {
+        wal = new WalWriter(directory);
     }
 
     private WalSummary summary() throws IOException {
-        return WalSummary.of(new MemberFiles(directory, snapshots), LockTable.ofKernel(), () -> {});
+        return WalSummary.of(new MemberFiles(directory, snapshots), LockTable.system(), () -> {});
     }
 
-    private static List<String> damage(WalSummary summary) {
-        return summary.damage().stream()
-                .map(damage -> damage.kind() + " " + damage.etcd())
+    private static List<String> corruptions(WalSummary summary) {
+        return summary.corruptions().stream()
+                .map(corruption -> corruption.kind() + " " + corruption.etcdAction())
                 .toList();
     }
 
     private List<Long> entryIndexes() throws IOException {
-        return WalFiles.readEntries(directory).stream()
-                .map(WalFiles.EntryInfo::index)
+        return WalWriter.readEntries(directory).stream()
+                .map(WalWriter.EntryInfo::index)
                 .toList();
     }
 
     @Test
-    void anEntryReplacesThoseWithTheSameOrALaterIndex() throws IOException {
+    void summary_rewrittenIndex_replacesLaterEntries() throws IOException {
         wal.put(1, 1, "a").put(2, 1, "b").put(3, 1, "c").put(4, 1, "d");
         wal.put(3, 2, "C").state(2, 7, 3).put(4, 2, "D").put(5, 2, "e").put(4, 3, "x");
-        wal.save(SOME_ZEROS);
+        wal.save(PADDING_BYTES);
 
         assertEquals(Optional.of(new Entries(1, 1, 4, 3)), summary().entries());
     }
 
     @Test
-    void aLogOfSeveralSegmentsIsReadAsOne() throws IOException {
+    void summary_multipleSegments_spansAllOfThem() throws IOException {
         for (int i = 1; i <= 30; i++) {
             wal.put(i, 1, "k" + i);
             if (i % 10 == 0 && i < 30) {
                 wal.cut(i + 1);
             }
         }
-        wal.state(1, WalFiles.MEMBER, 30).save(SOME_ZEROS);
+        wal.state(1, WalWriter.MEMBER, 30).save(PADDING_BYTES);
 
         WalSummary summary = summary();
-        assertEquals(List.of(), damage(summary));
+        assertEquals(List.of(), corruptions(summary));
         assertEquals(Optional.of(new Entries(1, 1, 30, 1)), summary.entries());
-        assertTrue(summary.possible());
-        assertEquals(Optional.of(new WalRecord.Metadata(WalFiles.MEMBER, WalFiles.CLUSTER)), summary.identity());
+        assertTrue(summary.startable());
+        assertEquals(Optional.of(new WalRecord.Metadata(WalWriter.MEMBER, WalWriter.CLUSTER)), summary.identity());
     }
 
     /** The line of /proc/locks for a segment that a running etcd has locked. */
-    private static String heldByEtcd(Path segment) throws IOException {
+    private static String lockLine(Path segment) throws IOException {
         long device = (Long) Files.getAttribute(segment, "unix:dev");
         return "1: OFDLCK ADVISORY  WRITE -1 %02x:%02x:%s 0 EOF\n"
                 .formatted(device >> 8 & 0xfff, device & 0xff, Files.getAttribute(segment, "unix:ino"));
@@ -91,123 +91,123 @@ final class WalSummaryTest {
 
     /** That is so for a moment when etcd begins a new segment. */
     @Test
-    void whereOnlyTheSegmentBeforeTheLastIsLockedAnEtcdRunsToo(@TempDir Path elsewhere) throws IOException {
+    void summary_onlyPreviousSegmentLocked_isRunning(@TempDir Path procDirectory) throws IOException {
         wal.put(1, 1, "a").save(0);
-        String held = heldByEtcd(wal.file());
-        wal.cut(2).put(2, 1, "b").save(SOME_ZEROS);
+        String lockLine = lockLine(wal.file());
+        wal.cut(2).put(2, 1, "b").save(PADDING_BYTES);
 
-        assertTrue(ofRunningEtcd(elsewhere, held).running());
+        assertTrue(summaryWithLocks(procDirectory, lockLine).running());
         assertFalse(summary().running());
     }
 
-    private WalSummary ofRunningEtcd(Path elsewhere, String held) throws IOException {
-        LockTable locks = new LockTable(Files.writeString(elsewhere.resolve("locks"), held));
+    private WalSummary summaryWithLocks(Path procDirectory, String lockLine) throws IOException {
+        LockTable locks = new LockTable(Files.writeString(procDirectory.resolve("locks"), lockLine));
         return WalSummary.of(new MemberFiles(directory, snapshots), locks, () -> {});
     }
 
     /** While etcd writes a record, some of its pages can be in the file and others not. */
     @Test
-    void aRecordThatARunningEtcdIsWritingIsNoDamage(@TempDir Path elsewhere) throws IOException {
-        wal.put(1, 1, "a").raw(2, entryOf(2, 9000));
-        List<Integer> borders = wal.save(SOME_ZEROS);
+    void summary_partialRecordOfRunningEtcd_isNotCorruption(@TempDir Path procDirectory) throws IOException {
+        wal.put(1, 1, "a").raw(2, nonZeroEntry(2, 9000));
+        List<Integer> boundaries = wal.save(PADDING_BYTES);
         byte[] bytes = Files.readAllBytes(wal.file());
         Arrays.fill(bytes, 4096, bytes.length, (byte) 0);
         Files.write(wal.file(), bytes);
 
-        WalSummary running = ofRunningEtcd(elsewhere, heldByEtcd(wal.file()));
-        assertEquals(List.of(), damage(running));
+        WalSummary running = summaryWithLocks(procDirectory, lockLine(wal.file()));
+        assertEquals(List.of(), corruptions(running));
         assertEquals(
-                borders.get(borders.size() - 2).longValue(), running.endsAt().offset());
-        assertEquals(List.of("CHECKSUM CUTS_OFF"), damage(summary()));
+                boundaries.get(boundaries.size() - 2).longValue(), running.end().offset());
+        assertEquals(List.of("CHECKSUM CUTS_OFF"), corruptions(summary()));
     }
 
     @Test
-    void aSegmentThatIsMissingBetweenTwoIsNamed() throws IOException {
-        wal.put(1, 1, "a").cutAndLose(2);
-        wal.put(2, 1, "b").save(SOME_ZEROS);
+    void summary_missingSegment_isReported() throws IOException {
+        wal.put(1, 1, "a").cutSkippingSegment(2);
+        wal.put(2, 1, "b").save(PADDING_BYTES);
 
         WalSummary summary = summary();
-        assertEquals(List.of("SEGMENT_MISSING REFUSES"), damage(summary));
-        assertFalse(summary.possible());
+        assertEquals(List.of("SEGMENT_MISSING REFUSES"), corruptions(summary));
+        assertFalse(summary.startable());
         assertEquals(1, summary.entries().orElseThrow().lastIndex());
         assertEquals(List.of(1L), entryIndexes());
     }
 
     @Test
-    void aSegmentThatDoesNotGoOnWhereTheOneBeforeEndsIsNamed() throws IOException {
+    void summary_brokenCrcChain_isReported() throws IOException {
         wal.put(1, 1, "a").put(2, 1, "b");
-        List<Integer> borders = wal.save(0);
+        List<Integer> boundaries = wal.save(0);
         Path first = wal.file();
-        wal.cut(3).put(3, 1, "c").save(SOME_ZEROS);
-        Files.write(first, Arrays.copyOf(Files.readAllBytes(first), borders.get(borders.size() - 2)));
+        wal.cut(3).put(3, 1, "c").save(PADDING_BYTES);
+        Files.write(first, Arrays.copyOf(Files.readAllBytes(first), boundaries.get(boundaries.size() - 2)));
 
         WalSummary summary = summary();
-        assertEquals(List.of("CHAIN REFUSES"), damage(summary));
+        assertEquals(List.of("CHAIN REFUSES"), corruptions(summary));
         assertEquals(1, summary.entries().orElseThrow().lastIndex());
     }
 
     @Test
-    void noEntryMayBeMissingUnlessASnapshotStandsForIt() throws IOException {
-        wal.put(1, 1, "a").snapshot(4, 1).put(5, 1, "b").state(1, 0, 5).save(SOME_ZEROS);
-        assertEquals(List.of("NO_START REFUSES"), damage(summary()));
+    void summary_gapInEntries_requiresSnapshot() throws IOException {
+        wal.put(1, 1, "a").snapshot(4, 1).put(5, 1, "b").state(1, 0, 5).save(PADDING_BYTES);
+        assertEquals(List.of("NO_START REFUSES"), corruptions(summary()));
 
-        Files.write(snapshots.resolve(snapshot(4)), WalFiles.snapshotFile(4, 1));
-        assertEquals(List.of(), damage(summary()));
+        Files.write(snapshots.resolve(snapshotName(4)), WalWriter.snapshotFile(4, 1));
+        assertEquals(List.of(), corruptions(summary()));
         assertEquals(Optional.of(new Entries(5, 1, 5, 1)), summary().entries());
     }
 
     @Test
-    void missingCommittedEntriesAreNamed() throws IOException {
-        wal.put(1, 1, "a").state(1, 0, 9).save(SOME_ZEROS);
-        assertEquals(List.of("COMMIT_BEYOND_END REFUSES"), damage(summary()));
+    void summary_committedEntriesMissing_isReported() throws IOException {
+        wal.put(1, 1, "a").state(1, 0, 9).save(PADDING_BYTES);
+        assertEquals(List.of("COMMIT_BEYOND_END REFUSES"), corruptions(summary()));
     }
 
     /** The checksums then continue from the last one in the lost segment. */
     @Test
-    void aLogThatDoesNotBeginAtItsBeginningNeedsASnapshot() throws IOException {
-        wal.put(1, 1, "a").cut(2).put(2, 1, "b").snapshot(2, 1).state(1, 0, 2).save(SOME_ZEROS);
-        Files.delete(directory.resolve(FIRST));
-        assertEquals(List.of("NO_START REFUSES"), damage(summary()));
-        Files.write(snapshots.resolve(snapshot(2)), new byte[9]);
-        assertEquals(List.of("SNAPSHOT PASSES_OVER", "NO_START REFUSES"), damage(summary()));
-        Files.write(snapshots.resolve(snapshot(2)), WalFiles.snapshotFile(2, 1));
-        assertEquals(List.of(), damage(summary()));
+    void summary_firstSegmentPurged_requiresValidSnapshot() throws IOException {
+        wal.put(1, 1, "a").cut(2).put(2, 1, "b").snapshot(2, 1).state(1, 0, 2).save(PADDING_BYTES);
+        Files.delete(directory.resolve(FIRST_SEGMENT));
+        assertEquals(List.of("NO_START REFUSES"), corruptions(summary()));
+        Files.write(snapshots.resolve(snapshotName(2)), new byte[9]);
+        assertEquals(List.of("SNAPSHOT PASSES_OVER", "NO_START REFUSES"), corruptions(summary()));
+        Files.write(snapshots.resolve(snapshotName(2)), WalWriter.snapshotFile(2, 1));
+        assertEquals(List.of(), corruptions(summary()));
     }
 
-    private static String snapshot(int index) {
+    private static String snapshotName(int index) {
         return String.format("%016x-%016x.snap", 1, index);
     }
 
     @Test
-    void etcdStartsFromTheNewestSnapshotThatIsWholeInTheLogAndCommitted() throws IOException {
+    void startSnapshot_isLatestValidLoggedAndCommitted() throws IOException {
         wal.put(1, 1, "a").put(2, 1, "b").put(3, 1, "c").put(4, 1, "d").put(5, 1, "e");
         wal.snapshot(1, 1)
                 .snapshot(2, 1)
                 .snapshot(3, 1)
                 .snapshot(5, 1)
                 .state(1, 0, 4)
-                .save(SOME_ZEROS);
+                .save(PADDING_BYTES);
         for (int index = 1; index <= 5; index++) {
-            Files.write(snapshots.resolve(snapshot(index)), WalFiles.snapshotFile(index, 1));
+            Files.write(snapshots.resolve(snapshotName(index)), WalWriter.snapshotFile(index, 1));
         }
-        byte[] flipped = WalFiles.snapshotFile(3, 1);
+        byte[] flipped = WalWriter.snapshotFile(3, 1);
         flipped[10_000] ^= 1;
-        Files.write(snapshots.resolve(snapshot(3)), flipped);
+        Files.write(snapshots.resolve(snapshotName(3)), flipped);
 
         WalSummary summary = summary();
-        assertEquals(Optional.of(snapshot(2)), summary.startSnapshot());
-        assertEquals(List.of("SNAPSHOT PASSES_OVER"), damage(summary));
-        assertTrue(summary.possible());
+        assertEquals(Optional.of(snapshotName(2)), summary.startSnapshot());
+        assertEquals(List.of("SNAPSHOT PASSES_OVER"), corruptions(summary));
+        assertTrue(summary.startable());
     }
 
     /** What seems to be missing may be in the part that was not read. */
     @Test
-    void anUnreadableFileIsAnErrorAndNotDamage() throws IOException {
-        wal.put(1, 1, "a").snapshot(1, 1).state(1, 0, 1).cut(2).put(2, 1, "b").save(SOME_ZEROS);
-        Path snapshot = Files.createDirectory(snapshots.resolve(snapshot(1)));
+    void summary_unreadableFile_throws() throws IOException {
+        wal.put(1, 1, "a").snapshot(1, 1).state(1, 0, 1).cut(2).put(2, 1, "b").save(PADDING_BYTES);
+        Path snapshot = Files.createDirectory(snapshots.resolve(snapshotName(1)));
         assertThrows(IOException.class, this::summary);
         Files.delete(snapshot);
-        assertEquals(List.of(), damage(summary()));
+        assertEquals(List.of(), corruptions(summary()));
 
         Files.delete(wal.file());
         Files.createSymbolicLink(wal.file(), directory.resolve("not-mounted"));
@@ -215,50 +215,50 @@ final class WalSummaryTest {
     }
 
     @Test
-    void recordsOfTwoMembersInOneLogAreNamed() throws IOException {
-        wal.put(1, 1, "a").raw(1, new byte[] {8, 1, 16, 2}).put(2, 1, "b").save(SOME_ZEROS);
-        assertEquals(List.of("METADATA REFUSES"), damage(summary()));
+    void summary_conflictingMetadata_isReported() throws IOException {
+        wal.put(1, 1, "a").raw(1, new byte[] {8, 1, 16, 2}).put(2, 1, "b").save(PADDING_BYTES);
+        assertEquals(List.of("METADATA REFUSES"), corruptions(summary()));
         assertEquals(List.of(1L), entryIndexes());
     }
 
     @Test
-    void anUnknownRecordIsNamed() throws IOException {
-        wal.put(1, 1, "a").raw(9, new byte[] {8, 1}).put(2, 1, "b").save(SOME_ZEROS);
-        assertEquals(List.of("MALFORMED REFUSES"), damage(summary()));
+    void summary_unknownRecordType_isReported() throws IOException {
+        wal.put(1, 1, "a").raw(9, new byte[] {8, 1}).put(2, 1, "b").save(PADDING_BYTES);
+        assertEquals(List.of("MALFORMED REFUSES"), corruptions(summary()));
     }
 
     @ParameterizedTest
     @ValueSource(booleans = {false, true})
-    void requestsOfTheV2ApiAreRead(boolean wrapped) throws IOException {
-        wal.v2Attributes(1, 1, 0xa, "{\"name\":\"one\"}", wrapped).save(SOME_ZEROS);
+    void read_v2Request_isNotAWrite(boolean wrapped) throws IOException {
+        wal.v2Attributes(1, 1, 0xa, "{\"name\":\"one\"}", wrapped).save(PADDING_BYTES);
         assertEquals(List.of(1L), entryIndexes());
-        assertEquals(0, WalWrites.read(directory, LockTable.ofKernel()).count(0, 1));
+        assertEquals(0, WalWrites.read(directory, LockTable.system()).count(0, 1));
     }
 
     @Test
-    void aRecordOfWhichASectorIsZeroIsATornEndOnlyInTheLastSegment() throws IOException {
-        wal.put(1, 1, "a").entry(2, 1, new byte[0]).raw(2, entryOf(3, 2000));
-        List<Integer> borders = wal.save(SOME_ZEROS);
+    void summary_zeroedSector_isTornWriteOnlyInLastSegment() throws IOException {
+        wal.put(1, 1, "a").entry(2, 1, new byte[0]).raw(2, nonZeroEntry(3, 2000));
+        List<Integer> boundaries = wal.save(PADDING_BYTES);
         byte[] file = Files.readAllBytes(wal.file());
-        int record = borders.get(borders.size() - 2);
+        int record = boundaries.get(boundaries.size() - 2);
         Arrays.fill(file, (record / 512 + 2) * 512, (record / 512 + 3) * 512, (byte) 0);
         Files.write(wal.file(), file);
 
         WalSummary torn = summary();
-        assertEquals(List.of("CHECKSUM CUTS_OFF"), damage(torn));
-        assertEquals(record, torn.endsAt().offset());
-        assertTrue(torn.possible());
+        assertEquals(List.of("CHECKSUM CUTS_OFF"), corruptions(torn));
+        assertEquals(record, torn.end().offset());
+        assertTrue(torn.startable());
 
-        Files.write(wal.file(), Arrays.copyOf(file, borders.get(borders.size() - 1)));
+        Files.write(wal.file(), Arrays.copyOf(file, boundaries.get(boundaries.size() - 1)));
         Path next = directory.resolve("0000000000000001-0000000000000004.wal");
         Files.write(next, Files.readAllBytes(wal.file()));
-        WalSummary damaged = summary();
-        assertEquals(List.of("CHECKSUM REFUSES"), damage(damaged));
-        assertFalse(damaged.possible());
+        WalSummary corrupt = summary();
+        assertEquals(List.of("CHECKSUM REFUSES"), corruptions(corrupt));
+        assertFalse(corrupt.startable());
     }
 
     /** An entry of ones, so that no sector of it is zero. */
-    private static byte[] entryOf(int index, int length) {
+    private static byte[] nonZeroEntry(int index, int length) {
         byte[] data = new byte[length + 9];
         Arrays.fill(data, (byte) 1);
         data[0] = 16;
@@ -272,19 +272,19 @@ final class WalSummaryTest {
     }
 
     @Test
-    void whatComesAfterTheEndIsNamed() throws IOException {
+    void summary_trailingData_isReported() throws IOException {
         wal.put(1, 1, "a");
-        wal.save(SOME_ZEROS);
+        wal.save(PADDING_BYTES);
         byte[] file = Files.readAllBytes(wal.file());
         file[file.length - 10] = 5;
         Files.write(wal.file(), file);
         WalSummary summary = summary();
-        assertEquals(List.of("AFTER_END CUTS_OFF"), damage(summary));
-        assertEquals(file.length - 10, summary.damage().get(0).offset());
+        assertEquals(List.of("AFTER_END CUTS_OFF"), corruptions(summary));
+        assertEquals(file.length - 10, summary.corruptions().get(0).offset());
     }
 
     @Test
-    void aMissingLogIsAnError() {
+    void memberFiles_missingWal_throws() {
         assertThrows(NoSuchFileException.class, () -> MemberFiles.of(directory.resolve("none"), Optional.empty()));
         assertThrows(NoSuchFileException.class, () -> MemberFiles.of(directory, Optional.empty()));
     }

@@ -2,7 +2,7 @@ package io.etcdagent.datadir.wal;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
-import io.etcdagent.datadir.testing.WalFiles;
+import io.etcdagent.datadir.testing.WalWriter;
 import java.io.IOException;
 import java.nio.file.Path;
 import org.junit.jupiter.api.Test;
@@ -15,14 +15,14 @@ class WalWritesTest {
     @TempDir
     Path directory;
 
-    private WalWrites read(WalFiles files) throws IOException {
+    private WalWrites read(WalWriter files) throws IOException {
         files.save(64);
-        return WalWrites.read(directory, LockTable.ofKernel());
+        return WalWrites.read(directory, LockTable.system());
     }
 
     @Test
-    void onlyEntriesThatMayChangeDataCount() throws IOException {
-        WalWrites wal = read(new WalFiles(directory)
+    void count_includesOnlyEntriesThatMayChangeData() throws IOException {
+        WalWrites wal = read(new WalWriter(directory)
                 .put(1, 2, "a")
                 .entry(2, 2, NO_OP)
                 .v2Attributes(3, 2, 7, "{}", false)
@@ -38,8 +38,8 @@ class WalWritesTest {
     }
 
     @Test
-    void replacedEntriesDoNotCount() throws IOException {
-        WalWrites wal = read(new WalFiles(directory)
+    void count_excludesReplacedEntries() throws IOException {
+        WalWrites wal = read(new WalWriter(directory)
                 .put(1, 2, "a")
                 .put(2, 2, "b")
                 .put(3, 2, "c")
@@ -50,17 +50,17 @@ class WalWritesTest {
     }
 
     @Test
-    void uncommittedEntriesOfAnEarlierTermProveNothing() throws IOException {
+    void unchangedUpTo_ignoresUncommittedEntriesOfOlderTerm() throws IOException {
         WalWrites wal =
-                read(new WalFiles(directory).put(1, 2, "a").state(2, 0, 1).entry(2, 2, NO_OP));
+                read(new WalWriter(directory).put(1, 2, "a").state(2, 0, 1).entry(2, 2, NO_OP));
 
         assertEquals(2, wal.unchangedUpTo(1, 2));
         assertEquals(1, wal.unchangedUpTo(1, 3));
     }
 
     @Test
-    void missingEntriesCountAsWrites() throws IOException {
-        WalWrites wal = read(new WalFiles(directory).entry(10, 2, NO_OP).state(2, 0, 10));
+    void count_treatsMissingEntriesAsWrites() throws IOException {
+        WalWrites wal = read(new WalWriter(directory).entry(10, 2, NO_OP).state(2, 0, 10));
 
         assertEquals(4, wal.count(5, 10));
         assertEquals(2, wal.count(9, 12));

@@ -85,7 +85,7 @@ final class DefragmentOperation extends Operation {
      */
     static String defragment(EtcdConnection member, String label, MemberStatus before, OperationRun run)
             throws InterruptedException {
-        Duration timeout = before.timeToReadAll();
+        Duration timeout = before.fullScanTimeout();
         run.reportProgress(label + " is rewriting its backend file of " + FileSize.format(before.dbSize())
                 + " and does not answer until it is done; the timeout is " + timeout.toSeconds() + " s");
         try {

@@ -173,7 +173,7 @@ final class NospaceOperation extends Operation {
     private void tellPlan(ClusterView cluster) throws OperationAbortedException {
         long newest;
         try {
-            newest = etcd.ask(CALL_TIMEOUT, EtcdConnection::revision);
+            newest = etcd.call(CALL_TIMEOUT, EtcdConnection::revision);
         } catch (EtcdException e) {
             throw OperationAbortedException.failed(e.getMessage() + "; nothing was done");
         }
@@ -230,7 +230,7 @@ final class NospaceOperation extends Operation {
     private long compact() throws OperationAbortedException, InterruptedException {
         run.enterPhase(Phase.COMPACT, "compacting the history");
         try {
-            long revision = compactTo(etcd.ask(CALL_TIMEOUT, EtcdConnection::revision));
+            long revision = compactTo(etcd.call(CALL_TIMEOUT, EtcdConnection::revision));
             run.commit();
             run.callWithHeartbeat("compact", () -> compact(revision));
             return revision;
@@ -279,7 +279,7 @@ final class NospaceOperation extends Operation {
     private boolean defragment(MemberObservation seen, long compacted, int done)
             throws OperationAbortedException, InterruptedException {
         String label = seen.member().label();
-        EtcdConnection member = deps.connections().to(seen.endpoint().orElseThrow());
+        EtcdConnection member = deps.connections().get(seen.endpoint().orElseThrow());
         MemberStatus status = seen.status().orElseThrow();
         long before = status.dbSize();
         String problem;
@@ -404,14 +404,14 @@ final class NospaceOperation extends Operation {
         run.enterPhase(Phase.CLEANUP, "disarming the alarms, and trying a write at every member");
         try {
             for (Alarm alarm : cluster.alarms()) {
-                etcd.ask(CALL_TIMEOUT, (member, deadline) -> {
+                etcd.call(CALL_TIMEOUT, (member, deadline) -> {
                     member.disarm(alarm, deadline);
                     return alarm;
                 });
             }
             for (MemberObservation seen : inOrder(cluster)) {
                 // A member whose file is too large refuses the write and raises the alarm again.
-                EtcdConnection member = deps.connections().to(seen.endpoint().orElseThrow());
+                EtcdConnection member = deps.connections().get(seen.endpoint().orElseThrow());
                 member.commit(Transaction.begin().put(scratchKey, ""), CALL_TIMEOUT);
                 member.commit(Transaction.begin().delete(scratchKey), CALL_TIMEOUT);
             }

@@ -59,7 +59,7 @@ final class DataComparison {
             long revision = connection(own.get(), connections).revision(CALL_TIMEOUT);
             KvHash ours = hash(own.get(), revision, connections);
             KvHash theirs = hash(other.get(), revision, connections);
-            if (!ours.comparableWith(theirs)) {
+            if (!ours.isComparableTo(theirs)) {
                 return new Outcome.Unknown(otherLabel + " has compacted its history to another revision");
             }
             return ours.hash() == theirs.hash()
@@ -72,11 +72,11 @@ final class DataComparison {
     }
 
     private static KvHash hash(MemberObservation of, long revision, EtcdConnections connections) throws EtcdException {
-        Duration within = of.status().orElseThrow().timeToReadAll();
+        Duration within = of.status().orElseThrow().fullScanTimeout();
         return connection(of, connections).hashKv(revision, within);
     }
 
     private static EtcdConnection connection(MemberObservation to, EtcdConnections connections) {
-        return connections.to(to.endpoint().orElseThrow());
+        return connections.get(to.endpoint().orElseThrow());
     }
 }

@@ -192,7 +192,7 @@ final class MemberReplacement {
      * then goes on with that member.
      */
     private boolean newMemberHasStarted() throws Unfinished, InterruptedException {
-        Optional<Member> started = situation().newMember(plan()).filter(Member::started);
+        Optional<Member> started = situation().newMember(plan()).filter(Member::isStarted);
         started.ifPresent(member -> run.reportProgress(
                 member.label() + " has already taken the place of the dead member, so its data stays where it is"));
         return started.isPresent();
@@ -218,7 +218,7 @@ final class MemberReplacement {
         until("the dead member is removed", () -> {
             Optional<Member> dead = situation().stillListed(plan);
             if (dead.isPresent()) {
-                etcd.ask(
+                etcd.call(
                         CALL_TIMEOUT,
                         (member, deadline) -> member.removeMember(dead.get().id(), deadline));
             }
@@ -275,7 +275,7 @@ final class MemberReplacement {
                 List<URI> urls = now.configured().peerUrls();
                 boolean learner = now.learners();
                 try {
-                    added = etcd.ask(CALL_TIMEOUT, (member, deadline) -> member.addMember(urls, learner, deadline));
+                    added = etcd.call(CALL_TIMEOUT, (member, deadline) -> member.addMember(urls, learner, deadline));
                 } catch (EtcdException e) {
                     down.addAll(situation().votersBlockingAdd(plan()));
                     if (down.isEmpty()) {
@@ -364,7 +364,7 @@ final class MemberReplacement {
                     .orElseThrow(() -> new Unfinished(
                             run.node().label() + " is not on the member list any more: somebody removed it"));
             if (entry.learner()) {
-                etcd.ask(CALL_TIMEOUT, (member, deadline) -> member.promoteMember(id, deadline));
+                etcd.call(CALL_TIMEOUT, (member, deadline) -> member.promoteMember(id, deadline));
             }
         });
     }

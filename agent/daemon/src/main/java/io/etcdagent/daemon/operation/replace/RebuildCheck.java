@@ -225,7 +225,7 @@ public final class RebuildCheck {
         byte[] key = probeKey.getBytes(StandardCharsets.UTF_8);
         try {
             return deps.connections()
-                    .to(member.endpoint().orElseThrow())
+                    .get(member.endpoint().orElseThrow())
                     .page(
                             new PageRequest(key, new byte[0], 1, 0, true, true),
                             MAX_PAGE_BYTES,

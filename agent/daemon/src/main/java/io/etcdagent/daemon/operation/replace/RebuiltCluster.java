@@ -118,7 +118,7 @@ final class RebuiltCluster {
             }
             try {
                 Optional<KeyValue> stored =
-                        deps.connections().to(member.endpoint().orElseThrow()).get(rebuildKey, CALL_TIMEOUT);
+                        deps.connections().get(member.endpoint().orElseThrow()).get(rebuildKey, CALL_TIMEOUT);
                 return stored.isEmpty()
                         ? Optional.empty()
                         : Optional.of(VersionedJson.read(stored.get().value(), RebuildRecord.class, rebuildKey))

@@ -165,7 +165,7 @@ final class RecoverOperation extends Operation {
         String label = source.member().label();
         try {
             VerifiedSnapshot taken = memberData.takeSnapshot(
-                    deps.connections().to(source.endpoint().orElseThrow()), run.id(), run.events()::recordHeartbeat);
+                    deps.connections().get(source.endpoint().orElseThrow()), run.id(), run.events()::recordHeartbeat);
             run.reportProgress("the snapshot of " + label + ", " + FileSize.format(taken.bytes()) + ", SHA-256 "
                     + taken.sha256() + ", is verified and saved: " + taken.path());
         } catch (SnapshotException e) {

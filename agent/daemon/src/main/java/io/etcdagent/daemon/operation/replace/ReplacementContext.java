@@ -38,7 +38,7 @@ record ReplacementContext(ConfiguredMember configured, ClusterView cluster) {
     }
 
     private boolean usable(Member left) {
-        return !left.started() && (left.learner() || !learners());
+        return !left.isStarted() && (left.learner() || !learners());
     }
 
     /** Whether every member that answers knows learners; an older one would add a voter. */
@@ -103,7 +103,7 @@ record ReplacementContext(ConfiguredMember configured, ClusterView cluster) {
     }
 
     private String nameAmong(List<Member> others, Member member) {
-        boolean unique = member.started()
+        boolean unique = member.isStarted()
                 && !member.name().equals(configured.name())
                 && others.stream()
                                 .filter(other -> other.name().equals(member.name()))

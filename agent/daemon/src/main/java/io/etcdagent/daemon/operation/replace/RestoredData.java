@@ -126,12 +126,12 @@ public final class RestoredData {
     }
 
     WalWrites readWal() throws IOException {
-        return WalWrites.read(walDirectory(), LockTable.ofKernel());
+        return WalWrites.read(walDirectory(), LockTable.system());
     }
 
     /** The cluster that the member's data belongs to; empty if there is no WAL that says so. */
     Optional<ClusterId> localClusterId() {
-        try (WalReader reader = WalReader.open(walDirectory(), LockTable.ofKernel())) {
+        try (WalReader reader = WalReader.open(walDirectory(), LockTable.system())) {
             return reader.next().orElse(null) instanceof WalRecord.Metadata metadata
                     ? Optional.of(new ClusterId(metadata.clusterId()))
                     : Optional.empty();
@@ -196,7 +196,7 @@ public final class RestoredData {
     /** What is wrong with that data; empty if nothing is. All of it is read, which can take long. */
     Optional<String> damage(Optional<String> backup) {
         try {
-            return KeyStore.read(file(backup), KeyStore::check).value().damages().stream()
+            return KeyStore.read(file(backup), KeyStore::check).value().corruptions().stream()
                     .findFirst()
                     .map(Corruption::toString);
         } catch (CorruptionException e) {

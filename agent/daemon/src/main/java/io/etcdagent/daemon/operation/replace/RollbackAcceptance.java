@@ -145,7 +145,7 @@ public record RollbackAcceptance(
             }
             urls.addAll(member.clientUrls());
             urls.stream()
-                    .map(deps.connections()::to)
+                    .map(deps.connections()::get)
                     .filter(connection -> serves(connection, member, restored))
                     .findFirst()
                     .ifPresent(connection -> serving.put(member, connection));
@@ -188,7 +188,8 @@ public record RollbackAcceptance(
             EtcdConnection member = entry.getValue();
             member.linearizableRead(TIMEOUT);
             byHash.computeIfAbsent(
-                            member.hashKv(revision, member.status(TIMEOUT).timeToReadAll()), hash -> new ArrayList<>())
+                            member.hashKv(revision, member.status(TIMEOUT).fullScanTimeout()),
+                            hash -> new ArrayList<>())
                     .add(entry.getKey());
         }
         boolean differs =

@@ -179,7 +179,7 @@ final class ComparedDataTest {
     private final class Members implements EtcdConnections {
 
         @Override
-        public EtcdConnection to(URI endpoint) {
+        public EtcdConnection get(URI endpoint) {
             return (EtcdConnection) Proxy.newProxyInstance(
                     EtcdConnection.class.getClassLoader(),
                     new Class<?>[] {EtcdConnection.class},

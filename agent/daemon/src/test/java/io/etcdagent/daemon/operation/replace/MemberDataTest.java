@@ -158,7 +158,7 @@ class MemberDataTest {
         try (TestConnections connections = TestConnections.plain()) {
             assertThrows(
                     SnapshotException.class,
-                    () -> local().takeSnapshot(connections.to(URI.create("http://127.0.0.1:1")), "now", () -> {}));
+                    () -> local().takeSnapshot(connections.get(URI.create("http://127.0.0.1:1")), "now", () -> {}));
         }
 
         assertEquals(Set.of("earlier.db"), FileTree.of(snapshots).names());

@@ -13,29 +13,29 @@ import java.io.IOException;
  * One response of a watch; {@link #next} steps through its changes. A response can have a hundred thousand small
  * changes, so each is parsed only when its turn comes.
  */
-public final class ChangePage {
+public final class WatchBatch {
 
-    private final CodedInputStream unread;
-    private final WatchResponse head;
+    private final CodedInputStream input;
+    private final WatchResponse metadata;
     private boolean hasChanges;
 
     private boolean deleted;
     private KeyEntry key = KeyEntry.of(KeyValue.getDefaultInstance());
 
-    /** @param answer a serialized {@code WatchResponse}; nobody may change the array afterwards */
-    ChangePage(byte[] answer) throws IOException {
-        unread = RawMarshaller.inPlace(answer);
-        CodedInputStream fields = CodedInputStream.newInstance(answer);
-        UnknownFieldSet.Builder rest = UnknownFieldSet.newBuilder();
+    /** @param response a serialized {@code WatchResponse}; nobody may change the array afterwards */
+    WatchBatch(byte[] response) throws IOException {
+        input = RawMarshaller.zeroCopyInput(response);
+        CodedInputStream fields = CodedInputStream.newInstance(response);
+        UnknownFieldSet.Builder otherFields = UnknownFieldSet.newBuilder();
         for (int tag = fields.readTag(); tag != 0; tag = fields.readTag()) {
             if (WireFormat.getTagFieldNumber(tag) == WatchResponse.EVENTS_FIELD_NUMBER) {
                 hasChanges = true;
                 fields.skipField(tag);
             } else {
-                rest.mergeFieldFrom(tag, fields);
+                otherFields.mergeFieldFrom(tag, fields);
             }
         }
-        head = WatchResponse.parseFrom(rest.build().toByteString());
+        metadata = WatchResponse.parseFrom(otherFields.build().toByteString());
     }
 
     /**
@@ -46,14 +46,14 @@ public final class ChangePage {
      */
     public boolean next() {
         try {
-            for (int tag = unread.readTag(); tag != 0; tag = unread.readTag()) {
+            for (int tag = input.readTag(); tag != 0; tag = input.readTag()) {
                 if (WireFormat.getTagFieldNumber(tag) == WatchResponse.EVENTS_FIELD_NUMBER) {
-                    Event event = unread.readMessage(Event.parser(), ExtensionRegistryLite.getEmptyRegistry());
+                    Event event = input.readMessage(Event.parser(), ExtensionRegistryLite.getEmptyRegistry());
                     deleted = event.getType() == Event.EventType.DELETE;
                     key = KeyEntry.of(event.getKv());
                     return true;
                 }
-                unread.skipField(tag);
+                input.skipField(tag);
             }
             return false;
         } catch (IOException e) {
@@ -62,7 +62,7 @@ public final class ChangePage {
     }
 
     /** Whether the current change deleted the key; otherwise it was written. */
-    public boolean deleted() {
+    public boolean isDelete() {
         return deleted;
     }
 
@@ -75,7 +75,7 @@ public final class ChangePage {
     }
 
     /** Everything in the response except the changes. */
-    WatchResponse head() {
-        return head;
+    WatchResponse metadata() {
+        return metadata;
     }
 }

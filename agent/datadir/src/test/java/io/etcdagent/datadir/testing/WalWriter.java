@@ -25,7 +25,7 @@ import java.util.zip.CRC32C;
  * Writes small logs in etcd's format, with any records in any order. The checksums run through one digest from the
  * first record to the last, and share no code with the reader under test.
  */
-public final class WalFiles {
+public final class WalWriter {
 
     public static final long MEMBER = 0x8e9e05c52164694dL;
     public static final long CLUSTER = 0xcdf818194e3a8c32L;
@@ -41,57 +41,57 @@ public final class WalFiles {
     private final long cluster;
     private final CRC32C digest = new CRC32C();
     private ByteArrayOutputStream segment = new ByteArrayOutputStream();
-    private final List<Integer> borders = new ArrayList<>();
+    private final List<Integer> boundaries = new ArrayList<>();
     private long sequence;
     private long index;
     private String name = "";
 
     /** Begins the log of {@link #MEMBER} in {@link #CLUSTER}. */
-    public WalFiles(Path directory) {
+    public WalWriter(Path directory) {
         this(directory, MEMBER, CLUSTER);
     }
 
-    public WalFiles(Path directory, long member, long cluster) {
+    public WalWriter(Path directory, long member, long cluster) {
         this.directory = directory;
         this.member = member;
         this.cluster = cluster;
-        begin(0, 0);
+        startSegment(0, 0);
         snapshot(0, 0);
     }
 
-    private void begin(long sequenceNow, long indexNow) {
-        sequence = sequenceNow;
-        index = indexNow;
+    private void startSegment(long newSequence, long newIndex) {
+        sequence = newSequence;
+        index = newIndex;
         name = String.format("%016x-%016x.wal", sequence, index);
         segment = new ByteArrayOutputStream();
-        borders.clear();
+        boundaries.clear();
         record(CHECKSUM, new byte[0], false);
         record(METADATA, message(number(1, member), number(2, cluster)), true);
     }
 
     /** Begins the next segment, as etcd does when one is full. */
-    public WalFiles cut(long nextIndex) {
+    public WalWriter cut(long nextIndex) {
         save(0);
-        begin(sequence + 1, nextIndex);
+        startSegment(sequence + 1, nextIndex);
         return this;
     }
 
     /** Begins the segment after the next one, so that one is missing. */
-    public WalFiles cutAndLose(long nextIndex) {
+    public WalWriter cutSkippingSegment(long nextIndex) {
         save(0);
-        begin(sequence + 2, nextIndex);
+        startSegment(sequence + 2, nextIndex);
         return this;
     }
 
-    public WalFiles entry(long entryIndex, long term, byte[] data) {
+    public WalWriter entry(long entryIndex, long term, byte[] data) {
         return raw(ENTRY, message(number(1, 0), number(2, term), number(3, entryIndex), bytes(4, data)));
     }
 
-    public WalFiles put(long entryIndex, long term, String key) {
+    public WalWriter put(long entryIndex, long term, String key) {
         return put(entryIndex, term, key, 8);
     }
 
-    public WalFiles put(long entryIndex, long term, String key, int length) {
+    public WalWriter put(long entryIndex, long term, String key, int length) {
         return entry(
                 entryIndex,
                 term,
@@ -105,7 +105,7 @@ public final class WalFiles {
     }
 
     /** Adds a raftpb.ConfChange. Type 0 adds a member, 1 removes it, 2 updates it, and 3 adds a learner. */
-    public WalFiles confChange(long entryIndex, long term, int type, long member, String json) {
+    public WalWriter confChange(long entryIndex, long term, int type, long member, String json) {
         byte[] change = message(
                 number(1, 1), number(2, type), number(3, member), bytes(4, json.getBytes(StandardCharsets.UTF_8)));
         return raw(ENTRY, message(number(1, 1), number(2, term), number(3, entryIndex), bytes(4, change)));
@@ -116,7 +116,7 @@ public final class WalFiles {
      *
      * @param wrapped true for the format since 3.5; before that, the request is the entry itself
      */
-    public WalFiles v2Attributes(long entryIndex, long term, long member, String json, boolean wrapped) {
+    public WalWriter v2Attributes(long entryIndex, long term, long member, String json, boolean wrapped) {
         byte[] request = message(
                 number(1, entryIndex),
                 bytes(2, "PUT".getBytes(StandardCharsets.UTF_8)),
@@ -125,11 +125,11 @@ public final class WalFiles {
         return entry(entryIndex, term, wrapped ? message(bytes(2, request)) : request);
     }
 
-    public WalFiles state(long term, long vote, long commit) {
+    public WalWriter state(long term, long vote, long commit) {
         return raw(STATE, message(number(1, term), number(2, vote), number(3, commit)));
     }
 
-    public WalFiles snapshot(long snapshotIndex, long term) {
+    public WalWriter snapshot(long snapshotIndex, long term) {
         return raw(SNAPSHOT, message(number(1, snapshotIndex), number(2, term)));
     }
 
@@ -140,19 +140,19 @@ public final class WalFiles {
     public static byte[] snapshotFile(long snapshotIndex, long term) {
         byte[] content =
                 message(bytes(1, new byte[20_000]), bytes(2, message(number(2, snapshotIndex), number(3, term))));
-        CRC32C sum = new CRC32C();
-        sum.update(content);
-        return message(number(1, sum.getValue()), bytes(2, content));
+        CRC32C crc = new CRC32C();
+        crc.update(content);
+        return message(number(1, crc.getValue()), bytes(2, content));
     }
 
     /** Adds any record, with a valid checksum. */
-    public WalFiles raw(int type, byte[] data) {
+    public WalWriter raw(int type, byte[] data) {
         record(type, data, true);
         return this;
     }
 
     private void record(int type, byte[] data, boolean withData) {
-        borders.add(segment.size());
+        boundaries.add(segment.size());
         digest.update(data);
         byte[] body = message(number(1, type), number(2, digest.getValue()), withData ? bytes(3, data) : new byte[0]);
         int pad = (8 - body.length % 8) % 8;
@@ -169,18 +169,18 @@ public final class WalFiles {
      * Writes the newest segment, followed by zeros as in a file of etcd. Returns where each record begins, and where
      * the last one ends.
      */
-    public List<Integer> save(int zeros) {
+    public List<Integer> save(int paddingBytes) {
         try {
             Files.createDirectories(directory);
             byte[] bytes = segment.toByteArray();
-            byte[] file = Arrays.copyOf(bytes, bytes.length + zeros);
+            byte[] file = Arrays.copyOf(bytes, bytes.length + paddingBytes);
             Files.write(directory.resolve(name), file);
         } catch (IOException e) {
             throw new UncheckedIOException(e);
         }
-        List<Integer> all = new ArrayList<>(borders);
-        all.add(segment.size());
-        return all;
+        List<Integer> offsets = new ArrayList<>(boundaries);
+        offsets.add(segment.size());
+        return offsets;
     }
 
     /** The newest segment. */
@@ -194,7 +194,7 @@ public final class WalFiles {
     /** Returns the entry records in file order, up to the end of the WAL or the first corruption. */
     public static List<EntryInfo> readEntries(Path directory) throws IOException {
         List<EntryInfo> entries = new ArrayList<>();
-        try (WalReader reader = WalReader.open(directory, LockTable.ofKernel())) {
+        try (WalReader reader = WalReader.open(directory, LockTable.system())) {
             for (Optional<WalRecord> record = reader.next(); record.isPresent(); record = reader.next()) {
                 if (record.get() instanceof WalRecord.Entry entry) {
                     entries.add(new EntryInfo(

@@ -20,10 +20,10 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
 /** Responses that the etcd in these tests does not send on demand. */
-class AnswersTest {
+class ResponseParsingTest {
 
     @Test
-    void anAlarmThatIsNotKnownIsNumberedAndIdsAreUnsigned() {
+    void alarm_unknownType_usesNumberAndUnsignedId() {
         Alarm alarm = Alarm.of(
                 AlarmMember.newBuilder().setMemberID(-1).setAlarmValue(7).build());
         assertEquals(new Alarm(MemberId.parse("ffffffffffffffff"), "7"), alarm);
@@ -32,62 +32,64 @@ class AnswersTest {
     }
 
     @Test
-    void aHashIsUnsignedAndOfTheNewestRevisionUnlessAnotherWasAskedFor() {
-        HashKVResponse told = HashKVResponse.newBuilder()
+    void kvHash_isUnsignedAndDefaultsToLatestRevision() {
+        HashKVResponse response = HashKVResponse.newBuilder()
                 .setHash(-1)
                 .setCompactRevision(3)
                 .setHeader(ResponseHeader.newBuilder().setRevision(9))
                 .build();
-        assertEquals(new KvHash(0xffff_ffffL, 3, 9), KvHash.of(0, told));
-        assertEquals(new KvHash(0xffff_ffffL, 3, 5), KvHash.of(5, told));
+        assertEquals(new KvHash(0xffff_ffffL, 3, 9), KvHash.of(0, response));
+        assertEquals(new KvHash(0xffff_ffffL, 3, 5), KvHash.of(5, response));
     }
 
     /** Since 3.4, an applied index of 0 means that it is not known. */
     @ParameterizedTest
     @CsvSource({"3.3.25, 0, 17", "3.4.23, 0, 0", "3.30.1, 0, 0", "3.5.16, 16, 16"})
-    void beforeEtcd34TheRaftIndexIsTheAppliedIndex(String version, long told, long applied) {
+    void appliedIndex_beforeEtcd34_isRaftIndex(String version, long reportedIndex, long expectedIndex) {
         StatusResponse status = StatusResponse.newBuilder()
                 .setVersion(version)
                 .setRaftIndex(17)
-                .setRaftAppliedIndex(told)
+                .setRaftAppliedIndex(reportedIndex)
                 .build();
-        assertEquals(applied, MemberStatus.of(status).raftAppliedIndex());
+        assertEquals(expectedIndex, MemberStatus.of(status).raftAppliedIndex());
     }
 
     /** Before 3.4 they do not report alarms. */
     @ParameterizedTest
     @CsvSource({"3.3.25, '', false", "3.4.23, '', true", "3.4.23, 'memberID:1 alarm:NOSPACE ', false"})
-    void membersWithoutErrorsHaveNoAlarmSinceEtcd34(String version, String error, boolean excluded) {
+    void isKnownAlarmFree_requiresEtcd34AndNoErrors(String version, String error, boolean alarmFree) {
         StatusResponse.Builder status = StatusResponse.newBuilder().setVersion(version);
         if (!error.isEmpty()) {
             status.addErrors(error);
         }
-        assertEquals(excluded, MemberStatus.of(status.build()).excludesAlarms());
+        assertEquals(alarmFree, MemberStatus.of(status.build()).isKnownAlarmFree());
     }
 
     @ParameterizedTest
     @CsvSource({"0, 120", "8589934592, 2168"})
-    void aMemberWithALargeFileIsGivenMoreTimeToReadIt(long bytes, long seconds) {
+    void fullScanTimeout_growsWithDatabaseSize(long bytes, long seconds) {
         StatusResponse status = StatusResponse.newBuilder().setDbSize(bytes).build();
-        assertEquals(Duration.ofSeconds(seconds), MemberStatus.of(status).timeToReadAll());
+        assertEquals(Duration.ofSeconds(seconds), MemberStatus.of(status).fullScanTimeout());
     }
 
-    private static io.etcd.jetcd.api.KeyValue.Builder pair(String key, String value) {
+    private static io.etcd.jetcd.api.KeyValue.Builder keyValue(String key, String value) {
         return io.etcd.jetcd.api.KeyValue.newBuilder()
                 .setKey(ByteString.copyFromUtf8(key))
                 .setValue(ByteString.copyFromUtf8(value));
     }
 
     @Test
-    void truncatedResponseIsRejected() {
-        byte[] whole =
-                RangeResponse.newBuilder().addKvs(pair("a", "12345")).build().toByteArray();
-        byte[] cut = Arrays.copyOf(whole, whole.length - 1);
-        assertThrows(IOException.class, () -> new KeyPage(cut));
-        byte[] changes = WatchResponse.newBuilder()
-                .addEvents(Event.newBuilder().setKv(pair("a", "12345")))
+    void parse_truncatedResponse_fails() {
+        byte[] serialized = RangeResponse.newBuilder()
+                .addKvs(keyValue("a", "12345"))
                 .build()
                 .toByteArray();
-        assertThrows(IOException.class, () -> new ChangePage(Arrays.copyOf(changes, changes.length - 1)));
+        byte[] truncated = Arrays.copyOf(serialized, serialized.length - 1);
+        assertThrows(IOException.class, () -> new KeyPage(truncated));
+        byte[] changes = WatchResponse.newBuilder()
+                .addEvents(Event.newBuilder().setKv(keyValue("a", "12345")))
+                .build()
+                .toByteArray();
+        assertThrows(IOException.class, () -> new WatchBatch(Arrays.copyOf(changes, changes.length - 1)));
     }
 }

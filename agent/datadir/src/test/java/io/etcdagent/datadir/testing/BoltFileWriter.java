@@ -14,16 +14,16 @@ import java.util.TreeMap;
  * Writes backend files that are hard to get from a real etcd: with other page sizes, deep trees with little data, and
  * buckets within their elements.
  */
-public final class BackendWriter {
+public final class BoltFileWriter {
 
-    private static final int HEADER = 16;
-    private static final int ELEMENT = 16;
+    private static final int HEADER_BYTES = 16;
+    private static final int ELEMENT_BYTES = 16;
     private static final int BRANCH = 1;
     private static final int LEAF = 2;
     private static final int META = 4;
 
     private final int pageSize;
-    private final int perPage;
+    private final int elementsPerPage;
     private final ByteArrayOutputStream pages = new ByteArrayOutputStream();
     private final Map<String, byte[]> buckets = new TreeMap<>();
     private long nextPage = 2;
@@ -52,15 +52,15 @@ public final class BackendWriter {
     /**
      * Begins a file.
      *
-     * @param perPage how many elements each page has; if they do not fit into it, it gets overflow pages
+     * @param elementsPerPage how many elements each page has; if they do not fit into it, it gets overflow pages
      */
-    public BackendWriter(int pageSize, int perPage) {
+    public BoltFileWriter(int pageSize, int elementsPerPage) {
         this.pageSize = pageSize;
-        this.perPage = perPage;
+        this.elementsPerPage = elementsPerPage;
     }
 
     /** Adds a bucket with a tree of its own. */
-    public BackendWriter bucket(String name, List<Entry> entries) {
+    public BoltFileWriter bucket(String name, List<Entry> entries) {
         long root = tree(leafElements(entries));
         buckets.put(
                 name,
@@ -73,7 +73,7 @@ public final class BackendWriter {
     }
 
     /** Adds a bucket that lies within the element that names it. */
-    public BackendWriter inline(String name, List<Entry> entries) {
+    public BoltFileWriter inlineBucket(String name, List<Entry> entries) {
         byte[] page = page(0, LEAF, leafElements(entries), 0);
         buckets.put(
                 name,
@@ -98,14 +98,14 @@ public final class BackendWriter {
     }
 
     private byte[] meta(int page, long root, long transaction) {
-        byte[] bytes = room(page, META, pageSize);
-        ByteBuffer meta = begin(bytes, page, META, 0);
+        byte[] bytes = allocate(page, META, pageSize);
+        ByteBuffer meta = writeHeader(bytes, page, META, 0);
         meta.putInt(0xED0CDAED).putInt(2).putInt(pageSize).putInt(0);
         // etcd has not kept a list of free pages in the file since 3.4, and writes -1 as its page.
         meta.putLong(root).putLong(0).putLong(-1).putLong(nextPage).putLong(transaction);
         long hash = 0xcbf29ce484222325L;
-        for (int at = HEADER; at < meta.position(); at++) {
-            hash = (hash ^ (meta.get(at) & 0xff)) * 0x100000001b3L;
+        for (int i = HEADER_BYTES; i < meta.position(); i++) {
+            hash = (hash ^ (meta.get(i) & 0xff)) * 0x100000001b3L;
         }
         meta.putLong(hash);
         return bytes;
@@ -126,30 +126,31 @@ public final class BackendWriter {
         return level.get(0).child();
     }
 
-    private List<Element> level(int kind, List<Element> elements) {
-        List<Element> above = new ArrayList<>();
-        for (int at = 0; at == 0 || at < elements.size(); at += perPage) {
-            List<Element> some = elements.subList(at, Math.min(elements.size(), at + perPage));
-            long id = append(page(nextPage, kind, some, pageSize));
-            String first = some.isEmpty() ? "" : some.get(0).entry().key();
-            above.add(new Element(new Entry(first, ""), id, false));
+    private List<Element> level(int type, List<Element> elements) {
+        List<Element> parents = new ArrayList<>();
+        for (int i = 0; i == 0 || i < elements.size(); i += elementsPerPage) {
+            List<Element> pageElements = elements.subList(i, Math.min(elements.size(), i + elementsPerPage));
+            long id = append(page(nextPage, type, pageElements, pageSize));
+            String first =
+                    pageElements.isEmpty() ? "" : pageElements.get(0).entry().key();
+            parents.add(new Element(new Entry(first, ""), id, false));
         }
-        return above;
+        return parents;
     }
 
-    private byte[] page(long id, int kind, List<Element> elements, int atLeast) {
-        int data = HEADER + ELEMENT * elements.size();
+    private byte[] page(long id, int type, List<Element> elements, int minLength) {
+        int data = HEADER_BYTES + ELEMENT_BYTES * elements.size();
         int length = data;
         for (Element element : elements) {
             length += element.key().length + element.value().length;
         }
-        byte[] bytes = room(id, kind, Math.max(length, atLeast));
-        ByteBuffer page = begin(bytes, id, kind, elements.size());
+        byte[] bytes = allocate(id, type, Math.max(length, minLength));
+        ByteBuffer page = writeHeader(bytes, id, type, elements.size());
         for (Element element : elements) {
             byte[] key = element.key();
             byte[] value = element.value();
             int position = data - page.position();
-            if (kind == LEAF) {
+            if (type == LEAF) {
                 page.putInt(element.bucket() ? 1 : 0)
                         .putInt(position)
                         .putInt(key.length)
@@ -164,16 +165,16 @@ public final class BackendWriter {
     }
 
     /** Allocates whole pages for that many bytes. The page of a bucket within an element gets exactly that many. */
-    private byte[] room(long id, int kind, int length) {
-        boolean inline = id == 0 && kind == LEAF;
+    private byte[] allocate(long id, int type, int length) {
+        boolean inline = id == 0 && type == LEAF;
         return new byte[inline ? length : (length + pageSize - 1) / pageSize * pageSize];
     }
 
-    private ByteBuffer begin(byte[] page, long id, int kind, int count) {
+    private ByteBuffer writeHeader(byte[] page, long id, int type, int count) {
         return ByteBuffer.wrap(page)
                 .order(ByteOrder.LITTLE_ENDIAN)
                 .putLong(id)
-                .putShort((short) kind)
+                .putShort((short) type)
                 .putShort((short) count)
                 .putInt(Math.max(0, page.length / pageSize - 1));
     }

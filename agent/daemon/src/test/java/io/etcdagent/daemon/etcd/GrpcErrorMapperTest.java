@@ -14,14 +14,14 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
 /** Uses the texts of etcd's errors (api/v3rpc/rpctypes/error.go). Most of these errors cannot be provoked in a test. */
-class StatusMappingTest {
+class GrpcErrorMapperTest {
 
-    private static final Duration DEADLINE = Duration.ofMillis(1500);
-    private final StatusMapping failures = new StatusMapping(
+    private static final Duration TIMEOUT = Duration.ofMillis(1500);
+    private final GrpcErrorMapper mapper = new GrpcErrorMapper(
             URI.create("http://127.0.0.1:2379"), new Credentials(Optional.empty(), Optional.empty(), "/etcd-agent"));
 
-    private EtcdException translate(Status status) {
-        return failures.failed("get a", Credentials.Needs.KEYS, Optional.of(DEADLINE), status.asRuntimeException());
+    private EtcdException map(Status status) {
+        return mapper.map("get a", Credentials.Needs.AGENT_KEYS, Optional.of(TIMEOUT), status.asRuntimeException());
     }
 
     @ParameterizedTest
@@ -48,9 +48,8 @@ class StatusMappingTest {
         "INVALID_ARGUMENT, 'etcdserver: authentication failed, invalid user ID or password', PERMISSION_DENIED",
         "UNIMPLEMENTED, unknown service etcdserverpb.KV, REFUSED",
     })
-    void errorOfEtcdDecides(Status.Code code, String said, Kind kind) {
-        assertEquals(
-                kind, translate(Status.fromCode(code).withDescription(said)).kind());
+    void map_etcdError_determinesKind(Status.Code code, String errorText, Kind kind) {
+        assertEquals(kind, map(Status.fromCode(code).withDescription(errorText)).kind());
     }
 
     @ParameterizedTest
@@ -63,38 +62,37 @@ class StatusMappingTest {
         "RESOURCE_EXHAUSTED, UNREACHABLE",
         "INVALID_ARGUMENT, UNREACHABLE",
     })
-    void otherErrorsLeaveTheOutcomeOpen(Status.Code code, Kind kind) {
+    void map_transportError_isNeverRefused(Status.Code code, Kind kind) {
         assertEquals(
                 kind,
-                translate(Status.fromCode(code).withDescription("transport says no"))
-                        .kind());
+                map(Status.fromCode(code).withDescription("transport says no")).kind());
     }
 
     @Test
-    void aTimeoutSaysHowLongItWaitedForWhat() {
+    void map_timeout_reportsActionAndDuration() {
         assertEquals(
                 "http://127.0.0.1:2379: no answer to \"get a\" within 1500 ms",
-                translate(Status.DEADLINE_EXCEEDED.withDescription("context timed out"))
+                map(Status.DEADLINE_EXCEEDED.withDescription("context timed out"))
                         .getMessage());
     }
 
     @Test
-    void aRefusedConnectionIsNamed() {
+    void map_connectionRefused_reportsCauseAndEndpoint() {
         Status status = Status.UNAVAILABLE
                 .withDescription("io exception")
                 .withCause(new ConnectException("finishConnect(..) failed: Connection refused: /127.0.0.1:2379"));
         assertEquals(
                 "http://127.0.0.1:2379: \"get a\" failed: connection refused; nothing listens there",
-                translate(status).getMessage());
+                map(status).getMessage());
     }
 
     /** An etcd without TLS just closes the connection after a TLS handshake; other servers send an answer. */
     @Test
-    void anAnswerThatIsNoTlsIsNamed() {
+    void map_nonTlsResponse_suggestsHttp() {
         Status status = Status.UNAVAILABLE.withCause(new NotSslRecordException("not an SSL/TLS record: 48545450"));
         assertEquals(
                 "http://127.0.0.1:2379: \"get a\" failed: it does not speak TLS; should the URL begin with http://?",
-                translate(status).getMessage());
+                map(status).getMessage());
     }
 
     /**
@@ -102,19 +100,19 @@ class StatusMappingTest {
      * provoked in a test.
      */
     @Test
-    void aWatchThatEtcdGivesUpSaysWhy() {
-        EtcdException compacted = failures.watchCancelled("watch a", Credentials.Needs.KEYS, 7, "");
+    void mapWatchCanceled_reportsReason() {
+        EtcdException compacted = mapper.mapWatchCanceled("watch a", Credentials.Needs.AGENT_KEYS, 7, "");
         assertEquals(Kind.COMPACTED, compacted.kind());
         assertEquals(
                 "http://127.0.0.1:2379: \"watch a\" was given up by etcd: compacted up to revision 7",
                 compacted.getMessage());
         assertEquals(
                 Kind.PERMISSION_DENIED,
-                failures.watchCancelled("watch a", Credentials.Needs.KEYS, 0, "etcdserver: permission denied")
+                mapper.mapWatchCanceled("watch a", Credentials.Needs.AGENT_KEYS, 0, "etcdserver: permission denied")
                         .kind());
         assertEquals(
                 "http://127.0.0.1:2379: \"watch a\" was given up by etcd: no reason given",
-                failures.watchCancelled("watch a", Credentials.Needs.KEYS, 0, "")
+                mapper.mapWatchCanceled("watch a", Credentials.Needs.AGENT_KEYS, 0, "")
                         .getMessage());
     }
 }

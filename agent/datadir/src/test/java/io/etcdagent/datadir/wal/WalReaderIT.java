@@ -10,9 +10,9 @@ import io.etcd.jetcd.api.RequestOp;
 import io.etcd.jetcd.api.StatusResponse;
 import io.etcd.jetcd.api.TxnRequest;
 import io.etcdagent.datadir.MemberFiles;
-import io.etcdagent.datadir.testing.Etcd;
-import io.etcdagent.datadir.testing.WalFiles;
-import io.etcdagent.datadir.testing.WalFiles.EntryInfo;
+import io.etcdagent.datadir.testing.EtcdFixture;
+import io.etcdagent.datadir.testing.WalWriter;
+import io.etcdagent.datadir.testing.WalWriter.EntryInfo;
 import io.etcdagent.testkit.Await;
 import io.etcdagent.testkit.Etcdctl;
 import java.io.IOException;
@@ -36,29 +36,29 @@ import org.junit.jupiter.api.Timeout;
 
 /** Compares the logs of a real etcd with what that etcd itself answers. */
 @Timeout(1200)
-final class WalAgainstEtcdIT {
+final class WalReaderIT {
 
-    private static final Duration SOON = Duration.ofSeconds(60);
-    private static final int SOME = 150;
+    private static final Duration TIMEOUT = Duration.ofSeconds(60);
+    private static final int KEY_COUNT = 150;
 
     /** Enough to fill a segment of 64 MB and begin the next one. */
-    private static final int LARGE = 70;
+    private static final int LARGE_VALUE_COUNT = 70;
 
     private static final int MEGABYTE = 1 << 20;
 
-    private static WalSummary summary(Etcd etcd) throws IOException {
+    private static WalSummary summary(EtcdFixture etcd) throws IOException {
         return WalSummary.of(
-                MemberFiles.of(etcd.member().dataDirectory(), Optional.empty()), LockTable.ofKernel(), () -> {});
+                MemberFiles.of(etcd.member().dataDirectory(), Optional.empty()), LockTable.system(), () -> {});
     }
 
     private static List<EntryInfo> entries(WalSummary summary) throws IOException {
-        return WalFiles.readEntries(Path.of(summary.directory()));
+        return WalWriter.readEntries(Path.of(summary.directory()));
     }
 
     @Test
-    void indicesTermsIdsAndRequestsAreThoseOfEtcd() throws Exception {
-        try (Etcd etcd = new Etcd("--snapshot-count=50")) {
-            for (int i = 0; i < SOME; i++) {
+    void summary_matchesStatusOfEtcd() throws Exception {
+        try (EtcdFixture etcd = new EtcdFixture("--snapshot-count=50")) {
+            for (int i = 0; i < KEY_COUNT; i++) {
                 etcd.put("key" + i, "value");
             }
             Etcdctl ctl = etcd.ctl();
@@ -69,11 +69,11 @@ final class WalAgainstEtcdIT {
             etcd.write(TxnRequest.newBuilder()
                     .addSuccess(RequestOp.newBuilder().setRequestPut(put))
                     .build());
-            etcd.grant(100);
+            etcd.grantLease(100);
             etcd.compact(3);
-            String learner = ctl.addLearner("m2", "http://127.0.0.1:1", SOON);
+            String learner = ctl.addLearner("m2", "http://127.0.0.1:1", TIMEOUT);
             ctl.run("member", "update", learner, "--peer-urls=http://127.0.0.1:2");
-            ctl.removeMember(learner, SOON);
+            ctl.removeMember(learner, TIMEOUT);
             etcd.put("last", "value");
             StatusResponse status = etcd.status();
             long index = status.getRaftIndex();
@@ -81,10 +81,10 @@ final class WalAgainstEtcdIT {
 
             WalSummary summary = summary(etcd);
 
-            assertEquals(List.of(), summary.damage());
+            assertEquals(List.of(), summary.corruptions());
             assertFalse(summary.running());
-            assertEquals(index, summary.startsUpTo());
-            assertEquals(status.getRaftTerm(), summary.startsUpToTerm());
+            assertEquals(index, summary.lastIndexAtStart());
+            assertEquals(status.getRaftTerm(), summary.lastTermAtStart());
             assertEquals(index, summary.hardState().orElseThrow().commit());
             assertEquals(status.getRaftTerm(), summary.hardState().orElseThrow().term());
             assertEquals(
@@ -96,14 +96,15 @@ final class WalAgainstEtcdIT {
             assertEquals(
                     status.getHeader().getClusterId(),
                     summary.identity().orElseThrow().clusterId());
-            List<String> snapshots = MemberFiles.names(etcd.file().resolveSibling("."), Pattern.compile(".*\\.snap"));
+            List<String> snapshots =
+                    MemberFiles.listNames(etcd.databaseFile().resolveSibling("."), Pattern.compile(".*\\.snap"));
             assertEquals(Optional.of(snapshots.get(snapshots.size() - 1)), summary.startSnapshot());
-            assertTrue(summary.possible());
+            assertTrue(summary.startable());
 
             // The puts, the deletion and the transaction.
             assertEquals(
-                    SOME + 3,
-                    WalWrites.read(Path.of(summary.directory()), LockTable.ofKernel())
+                    KEY_COUNT + 3,
+                    WalWrites.read(Path.of(summary.directory()), LockTable.system())
                             .count(0, index));
             List<EntryInfo> entries = entries(summary);
             // The first member was added, and the learner was added, updated and removed.
@@ -114,18 +115,18 @@ final class WalAgainstEtcdIT {
     }
 
     @Test
-    void aLogOfSeveralSegmentsIsReadWhileItIsWritten() throws Exception {
-        try (Etcd etcd = new Etcd("--snapshot-count=30", "--max-wals=2")) {
+    void summary_whileEtcdWritesSegments_reportsNoCorruption() throws Exception {
+        try (EtcdFixture etcd = new EtcdFixture("--snapshot-count=30", "--max-wals=2")) {
             String large = "x".repeat(MEGABYTE);
             AtomicBoolean done = new AtomicBoolean();
-            CountDownLatch looked = new CountDownLatch(2);
-            CompletableFuture<Void> writing = CompletableFuture.runAsync(() -> {
+            CountDownLatch twoReads = new CountDownLatch(2);
+            CompletableFuture<Void> writer = CompletableFuture.runAsync(() -> {
                 try {
-                    for (int i = 1; i < LARGE; i++) {
+                    for (int i = 1; i < LARGE_VALUE_COUNT; i++) {
                         etcd.put("large", large);
                     }
                     // A fast machine may have written them all before the second look.
-                    assertTrue(looked.await(5, TimeUnit.MINUTES));
+                    assertTrue(twoReads.await(5, TimeUnit.MINUTES));
                     etcd.put("large", large);
                 } catch (Exception e) {
                     throw new AssertionError(e);
@@ -133,74 +134,75 @@ final class WalAgainstEtcdIT {
                     done.set(true);
                 }
             });
-            int looks = 0;
-            long before = 0;
+            int readCount = 0;
+            long previousIndex = 0;
             while (!done.get()) {
                 WalSummary live = summary(etcd);
                 assertTrue(live.running());
-                assertEquals(List.of(), live.damage());
-                assertTrue(live.startsUpTo() >= before, "the log went back");
-                before = live.startsUpTo();
-                looks++;
-                looked.countDown();
+                assertEquals(List.of(), live.corruptions());
+                assertTrue(live.lastIndexAtStart() >= previousIndex, "the log went back");
+                previousIndex = live.lastIndexAtStart();
+                readCount++;
+                twoReads.countDown();
             }
-            writing.get();
-            assertTrue(looks > 1, "it was not read while it was written");
+            writer.get();
+            assertTrue(readCount > 1, "it was not read while it was written");
             long index = etcd.status().getRaftIndex();
             etcd.member().kill();
 
             WalSummary summary = summary(etcd);
 
-            assertEquals(List.of(), summary.damage());
+            assertEquals(List.of(), summary.corruptions());
             assertTrue(MemberFiles.segments(Path.of(summary.directory())).size() > 1, summary::toString);
-            assertEquals(index, summary.startsUpTo());
+            assertEquals(index, summary.lastIndexAtStart());
             assertEquals(
-                    LARGE,
+                    LARGE_VALUE_COUNT,
                     entries(summary).stream()
                                     .filter(entry -> entry.size() > MEGABYTE)
                                     .count()
-                            + missing(summary));
+                            + purgedEntryCount(summary));
         }
     }
 
     /** How many large entries were purged with their segments. All entries are large, except some of the first ones. */
-    private static long missing(WalSummary summary) {
+    private static long purgedEntryCount(WalSummary summary) {
         long first = summary.entries().orElseThrow().firstIndex();
-        return first == 1 ? 0 : first - 1 - (summary.startsUpTo() - LARGE);
+        return first == 1 ? 0 : first - 1 - (summary.lastIndexAtStart() - LARGE_VALUE_COUNT);
     }
 
     @Test
-    void etcdDoesWhatTheSummarySaysAboutATornEndAndDamage() throws Exception {
-        try (Etcd etcd = new Etcd()) {
+    void summary_tornOrCorruptRecord_predictsWhetherEtcdStarts() throws Exception {
+        try (EtcdFixture etcd = new EtcdFixture()) {
             for (int i = 0; i < 20; i++) {
                 etcd.put("key" + i, "value");
             }
             etcd.put("torn", "x".repeat(3 * 4096));
             etcd.member().stop();
-            WalSummary good = summary(etcd);
-            Path segment = Path.of(good.directory(), good.endsAt().segment());
+            WalSummary intact = summary(etcd);
+            Path segment = Path.of(intact.directory(), intact.end().segment());
             // The last sectors of the last record never reached the disk.
-            long cut = good.endsAt().offset() - 6 * 512;
-            zero(segment, cut - cut % 512, good.endsAt().offset());
+            long cut = intact.end().offset() - 6 * 512;
+            zero(segment, cut - cut % 512, intact.end().offset());
             WalSummary torn = summary(etcd);
-            assertEquals(WalDamage.Etcd.CUTS_OFF, torn.damage().get(0).etcd(), torn::toString);
+            assertEquals(
+                    WalCorruption.EtcdAction.TRUNCATE, torn.corruptions().get(0).etcdAction(), torn::toString);
 
             etcd.member().start();
-            Await.until("etcd is healthy", SOON, etcd.member()::isHealthy);
+            Await.until("etcd is healthy", TIMEOUT, etcd.member()::isHealthy);
             etcd.member().stop();
-            assertEquals(List.of(), summary(etcd).damage(), "etcd has mended it");
-            assertTrue(summary(etcd).startsUpTo() >= torn.startsUpTo());
+            assertEquals(List.of(), summary(etcd).corruptions(), "etcd has mended it");
+            assertTrue(summary(etcd).lastIndexAtStart() >= torn.lastIndexAtStart());
 
             // The damage is within a value. At other places etcd may first notice a wrong length or type, and print
             // another message.
-            flip(segment, placeOf("key10", segment));
-            WalSummary damaged = summary(etcd);
-            assertFalse(damaged.possible(), damaged::toString);
-            int before = Files.readString(etcd.member().logFile()).length();
+            flip(segment, findOffset("key10", segment));
+            WalSummary corrupt = summary(etcd);
+            assertFalse(corrupt.startable(), corrupt::toString);
+            int logLength = Files.readString(etcd.member().logFile()).length();
             etcd.member().start();
-            Await.until("etcd gives up", SOON, () -> !etcd.member().isRunning());
-            String printed = Files.readString(etcd.member().logFile()).substring(before);
-            assertTrue(printed.contains("crc mismatch") || printed.contains("proto:"), printed);
+            Await.until("etcd gives up", TIMEOUT, () -> !etcd.member().isRunning());
+            String logOutput = Files.readString(etcd.member().logFile()).substring(logLength);
+            assertTrue(logOutput.contains("crc mismatch") || logOutput.contains("proto:"), logOutput);
         }
     }
 
@@ -210,17 +212,17 @@ final class WalAgainstEtcdIT {
         }
     }
 
-    private static long placeOf(String text, Path file) throws IOException {
+    private static long findOffset(String text, Path file) throws IOException {
         try (InputStream in = Files.newInputStream(file)) {
             return new String(in.readNBytes(MEGABYTE), StandardCharsets.ISO_8859_1).indexOf(text);
         }
     }
 
-    private static void flip(Path file, long at) throws IOException {
+    private static void flip(Path file, long offset) throws IOException {
         try (FileChannel channel = FileChannel.open(file, StandardOpenOption.READ, StandardOpenOption.WRITE)) {
-            ByteBuffer one = ByteBuffer.allocate(1);
-            channel.read(one, at);
-            channel.write(ByteBuffer.wrap(new byte[] {(byte) (one.get(0) ^ 1)}), at);
+            ByteBuffer buffer = ByteBuffer.allocate(1);
+            channel.read(buffer, offset);
+            channel.write(ByteBuffer.wrap(new byte[] {(byte) (buffer.get(0) ^ 1)}), offset);
         }
     }
 }

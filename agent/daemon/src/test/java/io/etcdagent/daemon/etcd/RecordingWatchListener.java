@@ -8,27 +8,27 @@ import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.atomic.AtomicInteger;
 
 /** Records what a watch reports. */
-final class RecordedWatch implements WatchListener {
+final class RecordingWatchListener implements WatchListener {
 
-    private static final Duration SOON = Duration.ofSeconds(10);
+    private static final Duration TIMEOUT = Duration.ofSeconds(10);
 
     private final AtomicInteger starts = new AtomicInteger();
     private final AtomicInteger changes = new AtomicInteger();
-    private final List<EtcdException> ends = new CopyOnWriteArrayList<>();
+    private final List<EtcdException> errors = new CopyOnWriteArrayList<>();
 
     @Override
-    public void started() {
+    public void onStart() {
         starts.incrementAndGet();
     }
 
     @Override
-    public void changed(List<String> keys) {
+    public void onChange(List<String> keys) {
         changes.incrementAndGet();
     }
 
     @Override
-    public void ended(EtcdException why) {
-        ends.add(why);
+    public void onError(EtcdException error) {
+        errors.add(error);
     }
 
     boolean hasStarted() {
@@ -39,20 +39,20 @@ final class RecordedWatch implements WatchListener {
         return changes.get();
     }
 
-    List<EtcdException> ends() {
-        return List.copyOf(ends);
+    List<EtcdException> errors() {
+        return List.copyOf(errors);
     }
 
     void awaitStart() {
-        Await.until("the watch is in place", SOON, starts::get, count -> count == 1);
+        Await.until("the watch is in place", TIMEOUT, starts::get, count -> count == 1);
     }
 
     void awaitChanges(int count) {
-        Await.until("so many changes are told", SOON, changes::get, told -> told == count);
+        Await.until("so many changes are told", TIMEOUT, changes::get, actual -> actual == count);
     }
 
-    EtcdException awaitEnd(Duration within) {
-        return Await.until("the watch ends", within, this::ends, told -> !told.isEmpty())
+    EtcdException awaitError(Duration timeout) {
+        return Await.until("the watch ends", timeout, this::errors, actual -> !actual.isEmpty())
                 .get(0);
     }
 }

@@ -16,9 +16,9 @@ import java.util.TreeMap;
  * A script that replaces etcd and runs until a signal ends it, for tests of {@link ChildProcessUnit}, which manages the
  * process but makes no calls to it.
  */
-final class TestProgram {
+final class FakeEtcdProgram {
 
-    private static final Duration SOON = Duration.ofSeconds(30);
+    private static final Duration TIMEOUT = Duration.ofSeconds(30);
 
     private static final String SCRIPT = """
             #!/bin/sh
@@ -38,7 +38,7 @@ final class TestProgram {
     private final Path directory;
     private final Map<String, String> environment = new TreeMap<>(Map.of("ETCD_NAME", "one"));
 
-    TestProgram(Path directory) throws IOException {
+    FakeEtcdProgram(Path directory) throws IOException {
         this.directory = directory;
         Files.writeString(binary(), SCRIPT);
         Files.setPosixFilePermissions(binary(), PosixFilePermissions.fromString("rwxr-xr-x"));
@@ -67,7 +67,7 @@ final class TestProgram {
     void awaitRunning() {
         Await.until(
                 "the program runs",
-                SOON,
+                TIMEOUT,
                 () -> log().contains("process " + unit().state().mainPid() + " runs\n"));
     }
 

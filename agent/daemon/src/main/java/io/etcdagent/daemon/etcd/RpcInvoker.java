@@ -32,90 +32,91 @@ import org.jspecify.annotations.Nullable;
  * calls that need no user must work without one. etcd forgets simple tokens when it stops, and five minutes after their
  * last use.
  */
-final class EtcdCalls {
+final class RpcInvoker {
 
     private static final Metadata.Key<String> TOKEN_HEADER = Metadata.Key.of("token", Metadata.ASCII_STRING_MARSHALLER);
 
     /** The default limit for a response, the same as gRPC's. */
-    private static final int DEFAULT_MOST_BYTES = 4 << 20;
+    private static final int DEFAULT_MAX_RESPONSE_BYTES = 4 << 20;
 
     private final EtcdChannel channel;
     private final Optional<EtcdLogin> login;
-    private final StatusMapping failures;
-    private final ReentrantLock loggingIn = new ReentrantLock();
+    private final GrpcErrorMapper errors;
+    private final ReentrantLock loginLock = new ReentrantLock();
 
     /** The token of the last login; empty before the first one. */
     private volatile Optional<String> token = Optional.empty();
 
     /** Whether the member has refused a call that used the current token, or none. */
-    private volatile boolean refused;
+    private volatile boolean tokenRejected;
 
     /** @param credentials who the agent is to this member */
-    EtcdCalls(URI endpoint, EtcdChannel channel, Credentials credentials) {
+    RpcInvoker(URI endpoint, EtcdChannel channel, Credentials credentials) {
         this.channel = channel;
         this.login = credentials.login();
-        this.failures = new StatusMapping(endpoint, credentials);
+        this.errors = new GrpcErrorMapper(endpoint, credentials);
     }
 
     /** Translates the errors of failed calls. */
-    StatusMapping failures() {
-        return failures;
+    GrpcErrorMapper errors() {
+        return errors;
     }
 
     /**
      * Makes a call that has one response.
      *
-     * @param what what the call does, for operators: "list members"
+     * @param action what the call does, for operators: "list members"
      */
-    <Q, A> A call(MethodDescriptor<Q, A> method, Q request, String what, Duration deadline) throws EtcdException {
-        Needs needs = Needs.ofService(String.valueOf(method.getServiceName()));
-        return call(method, request, what, needs, deadline, DEFAULT_MOST_BYTES);
+    <Q, A> A call(MethodDescriptor<Q, A> method, Q request, String action, Duration timeout) throws EtcdException {
+        Needs permission = Needs.forService(String.valueOf(method.getServiceName()));
+        return call(method, request, action, permission, timeout, DEFAULT_MAX_RESPONSE_BYTES);
     }
 
     /**
      * Makes a call that has one response.
      *
-     * @param mostBytes the limit for the response
+     * @param maxBytes the limit for the response
      */
-    <Q, A> A call(MethodDescriptor<Q, A> method, Q request, String what, Needs needs, Duration deadline, int mostBytes)
+    <Q, A> A call(
+            MethodDescriptor<Q, A> method, Q request, String action, Needs permission, Duration timeout, int maxBytes)
             throws EtcdException {
-        return attempt(
-                what,
-                needs,
-                deadline,
-                (over, options) -> ClientCalls.blockingUnaryCall(
-                        over, method, options.withMaxInboundMessageSize(mostBytes), request));
+        return invoke(
+                action,
+                permission,
+                timeout,
+                (rpcChannel, options) -> ClientCalls.blockingUnaryCall(
+                        rpcChannel, method, options.withMaxInboundMessageSize(maxBytes), request));
     }
 
     /** A call that ends at its deadline, on the server too. It throws a {@link StatusRuntimeException} if it fails. */
-    interface Attempt<T, X extends Exception> {
-        T make(Channel over, CallOptions options) throws EtcdException, X;
+    interface Rpc<T, X extends Exception> {
+        T invoke(Channel rpcChannel, CallOptions options) throws EtcdException, X;
     }
 
     /**
      * Makes a call. If etcd refuses it for lack of a valid token, logs in and makes the call again. That is safe,
      * because etcd checks the token before it does anything.
      */
-    <T, X extends Exception> T attempt(String what, Needs needs, Duration deadline, Attempt<T, X> call)
+    <T, X extends Exception> T invoke(String action, Needs permission, Duration timeout, Rpc<T, X> rpc)
             throws EtcdException, X {
-        Deadline end = Deadline.after(deadline, System::nanoTime);
-        Optional<String> used = token;
+        Deadline deadline = Deadline.after(timeout, System::nanoTime);
+        Optional<String> usedToken = token;
         try {
             try {
-                return call.make(channel(used), within(end));
+                return rpc.invoke(channel(usedToken), callOptions(deadline));
             } catch (StatusRuntimeException e) {
-                if (!wantsLogin(used, e.getStatus().getDescription())) {
+                if (!recordAuthError(usedToken, e.getStatus().getDescription())) {
                     throw e;
                 }
             }
-            return call.make(channel(Optional.of(logIn(end))), within(end));
+            return rpc.invoke(channel(Optional.of(logIn(deadline))), callOptions(deadline));
         } catch (StatusRuntimeException e) {
-            throw failures.failed(what, needs, Optional.of(deadline), e);
+            throw errors.map(action, permission, Optional.of(timeout), e);
         }
     }
 
     /** Waits for the next message of a stream. */
-    interface Wait<T> {
+    interface BlockingRead<T> {
         T run() throws StatusException, TimeoutException, InterruptedException;
     }
 
@@ -124,9 +125,9 @@ final class EtcdCalls {
      *
      * @throws StatusRuntimeException if the call has failed, the time is up, or the thread was interrupted
      */
-    static <T> T await(Wait<T> wait) {
+    static <T> T await(BlockingRead<T> read) {
         try {
-            return wait.run();
+            return read.run();
         } catch (StatusException e) {
             throw e.getStatus().asRuntimeException();
         } catch (TimeoutException e) {
@@ -137,8 +138,8 @@ final class EtcdCalls {
         }
     }
 
-    private static CallOptions within(Deadline end) {
-        return CallOptions.DEFAULT.withDeadlineAfter(end.remaining().toNanos(), TimeUnit.NANOSECONDS);
+    private static CallOptions callOptions(Deadline deadline) {
+        return CallOptions.DEFAULT.withDeadlineAfter(deadline.remaining().toNanos(), TimeUnit.NANOSECONDS);
     }
 
     /**
@@ -147,8 +148,8 @@ final class EtcdCalls {
      *
      * @throws StatusRuntimeException if etcd refuses the login, or does not answer
      */
-    Optional<String> tokenForStream(Deadline end) throws EtcdException {
-        return refused ? Optional.of(logIn(end)) : token;
+    Optional<String> tokenForStream(Deadline deadline) throws EtcdException {
+        return tokenRejected ? Optional.of(logIn(deadline)) : token;
     }
 
     /** The channel for the next call, which sends this token. */
@@ -164,19 +165,19 @@ final class EtcdCalls {
     /**
      * Whether a login would help a call that was refused. Remembers it for the next calls.
      *
-     * @param used the token that the call used
-     * @param said etcd's error message
+     * @param usedToken the token that the call used
+     * @param errorText etcd's error message
      */
-    boolean wantsLogin(Optional<String> used, @Nullable String said) {
-        boolean helps = login.isPresent()
-                && said != null
-                && (said.contains("user name is empty")
-                        || said.contains("invalid auth token")
-                        || said.contains("revision of auth store is old"));
-        if (helps && token.equals(used)) {
-            refused = true;
+    boolean recordAuthError(Optional<String> usedToken, @Nullable String errorText) {
+        boolean needsLogin = login.isPresent()
+                && errorText != null
+                && (errorText.contains("user name is empty")
+                        || errorText.contains("invalid auth token")
+                        || errorText.contains("revision of auth store is old"));
+        if (needsLogin && token.equals(usedToken)) {
+            tokenRejected = true;
         }
-        return helps;
+        return needsLogin;
     }
 
     /**
@@ -185,30 +186,30 @@ final class EtcdCalls {
      * @throws EtcdException if the password cannot be read
      * @throws StatusRuntimeException if etcd refuses the login, or does not answer
      */
-    private String logIn(Deadline end) throws EtcdException {
+    private String logIn(Deadline deadline) throws EtcdException {
         EtcdLogin user = login.orElseThrow();
-        if (!await(() -> loggingIn.tryLock(end.remaining().toNanos(), TimeUnit.NANOSECONDS))) {
+        if (!await(() -> loginLock.tryLock(deadline.remaining().toNanos(), TimeUnit.NANOSECONDS))) {
             throw Status.DEADLINE_EXCEEDED.asRuntimeException();
         }
         try {
-            Optional<String> known = token;
-            if (known.isPresent() && !refused) {
-                return known.get();
+            Optional<String> currentToken = token;
+            if (currentToken.isPresent() && !tokenRejected) {
+                return currentToken.get();
             }
             AuthenticateRequest request = AuthenticateRequest.newBuilder()
                     .setName(user.user())
                     .setPassword(user.password())
                     .build();
-            String fresh = ClientCalls.blockingUnaryCall(
-                            channel.get(), AuthGrpc.getAuthenticateMethod(), within(end), request)
+            String newToken = ClientCalls.blockingUnaryCall(
+                            channel.get(), AuthGrpc.getAuthenticateMethod(), callOptions(deadline), request)
                     .getToken();
-            token = Optional.of(fresh);
-            refused = false;
-            return fresh;
+            token = Optional.of(newToken);
+            tokenRejected = false;
+            return newToken;
         } catch (IOException e) {
-            throw failures.exception(Kind.PERMISSION_DENIED, "no login: " + e.getMessage(), e);
+            throw errors.exception(Kind.PERMISSION_DENIED, "no login: " + e.getMessage(), e);
         } finally {
-            loggingIn.unlock();
+            loginLock.unlock();
         }
     }
 }

@@ -2,7 +2,7 @@ package io.etcdagent.daemon.etcd;
 
 import io.etcdagent.daemon.tls.AgentPem;
 import io.etcdagent.daemon.tls.CipherOrder;
-import io.etcdagent.daemon.tls.RenewedFiles;
+import io.etcdagent.daemon.tls.FileReloader;
 import io.etcdagent.protocol.tls.KeyManagers;
 import io.etcdagent.protocol.tls.TlsFilesException;
 import io.grpc.netty.GrpcSslContexts;
@@ -24,26 +24,26 @@ import org.slf4j.LoggerFactory;
  * TLS for connections to members. Its files may be renewed while the agent runs: each call checks whether they have
  * changed.
  */
-public final class CurrentTls {
+public final class ClientTls {
 
-    private static final Logger log = LoggerFactory.getLogger(CurrentTls.class);
+    private static final Logger log = LoggerFactory.getLogger(ClientTls.class);
 
     private final TlsFiles files;
     private final LongSupplier nanoClock;
-    private @Nullable RenewedFiles<SslContext> loaded;
+    private @Nullable FileReloader<SslContext> reloader;
 
     /** Reads nothing yet. */
-    public CurrentTls(TlsFiles files, LongSupplier nanoClock) {
+    public ClientTls(TlsFiles files, LongSupplier nanoClock) {
         this.files = files;
         this.nanoClock = nanoClock;
     }
 
     /** Loads the files on first use, because checking the key is slow and must not delay the start of the agent. */
-    private synchronized RenewedFiles<SslContext> files() {
-        if (loaded == null) {
-            loaded = new RenewedFiles<>("The TLS files", files.all(), () -> contextOf(files), log, nanoClock);
+    private synchronized FileReloader<SslContext> reloader() {
+        if (reloader == null) {
+            reloader = new FileReloader<>("The TLS files", files.all(), () -> createContext(files), log, nanoClock);
         }
-        return loaded;
+        return reloader;
     }
 
     /**
@@ -52,18 +52,18 @@ public final class CurrentTls {
      * @throws IllegalArgumentException if there have never been usable certificates; the message says why
      */
     SslContext context() {
-        files().look();
-        return files().latest().orElseThrow(() -> new IllegalArgumentException(fault().orElse("no certificates")));
+        reloader().reloadIfChanged();
+        return reloader().latest().orElseThrow(() -> new IllegalArgumentException(error().orElse("no certificates")));
     }
 
     /** A number that changes with the certificates. Checks the files first, if a check is due. */
     public long generation() {
-        files().look();
-        return files().generation();
+        reloader().reloadIfChanged();
+        return reloader().generation();
     }
 
     /** Whether the client certificate on disk is valid now, and chains to the CA file on disk. */
-    public boolean trustsOwnCertificate() {
+    public boolean isClientCertificateTrusted() {
         if (files.cert().isEmpty()) {
             return false;
         }
@@ -81,8 +81,8 @@ public final class CurrentTls {
     }
 
     /** Why the current files are not used, with the remedy; empty if they are used. */
-    public Optional<String> fault() {
-        return files().fault();
+    public Optional<String> error() {
+        return reloader().error();
     }
 
     /**
@@ -91,11 +91,11 @@ public final class CurrentTls {
      * @throws TlsFilesException if a file is missing, unreadable or not PEM of its kind, or if the key does not match
      *     the certificate
      */
-    public static SslContext contextOf(TlsFiles files) throws TlsFilesException {
+    public static SslContext createContext(TlsFiles files) throws TlsFilesException {
         // etcd follows this order where it supports both kinds of ciphers: Go's crypto/tls assumes that a client which
         // prefers ChaCha20 to AES has no hardware support for AES.
         SslContextBuilder builder = GrpcSslContexts.configure(SslContextBuilder.forClient(), SslProvider.JDK)
-                .ciphers(CipherOrder.cheapestFirst(Http2SecurityUtil.CIPHERS), SupportedCipherSuiteFilter.INSTANCE)
+                .ciphers(CipherOrder.fastestFirst(Http2SecurityUtil.CIPHERS), SupportedCipherSuiteFilter.INSTANCE)
                 .trustManager(AgentPem.of(files.ca()).trustManager());
         if (files.cert().isPresent() && files.key().isPresent()) {
             builder.keyManager(KeyManagers.read(

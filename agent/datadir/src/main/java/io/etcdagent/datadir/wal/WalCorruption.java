@@ -5,11 +5,11 @@ import java.util.Locale;
 
 /** A damaged place in a log, and what etcd does about it. */
 @Json
-public record WalDamage(Kind kind, String file, long offset, String problem, Etcd etcd) {
+public record WalCorruption(Kind kind, String file, long offset, String problem, EtcdAction etcdAction) {
 
     public enum Kind {
         /** A record is longer than the rest of its file. */
-        CUT_OFF,
+        TRUNCATED,
         /** The checksum of a record does not match its data. */
         CHECKSUM,
         /** Not a record that etcd writes. */
@@ -23,25 +23,25 @@ public record WalDamage(Kind kind, String file, long offset, String problem, Etc
         /** Committed entries are missing at the end. */
         COMMIT_BEYOND_END,
         /** There are bytes other than zero after the last record. */
-        AFTER_END,
+        TRAILING_DATA,
         /** Entries are missing at the beginning, and no snapshot covers them. */
-        NO_START,
+        MISSING_START,
         SNAPSHOT;
 
         @Json.Value
-        public String word() {
+        public String wireName() {
             return name().toLowerCase(Locale.ROOT).replace('_', '-');
         }
     }
 
-    public enum Etcd {
+    public enum EtcdAction {
         /** Treats it as a write cut off by a crash, and removes it with everything after it. */
-        CUTS_OFF,
-        REFUSES,
-        PASSES_OVER;
+        TRUNCATE,
+        REFUSE,
+        SKIP;
 
         @Json.Value
-        public String word() {
+        public String wireName() {
             return name().toLowerCase(Locale.ROOT).replace('_', '-');
         }
     }

@@ -15,23 +15,23 @@ import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
-class CertificateFactsTest {
+class CertificateInfoTest {
 
     @TempDir
     private Path directory;
 
     @Test
-    void certificateTellsWhoseItIsAndForWhat() throws Exception {
+    void read_returnsSubjectHostsAndUsage() throws Exception {
         Path file = TestCertificates.create(directory)
                 .issue("node1", List.of("IP:10.0.0.1", "DNS:etcd.example", "IP:fd00::1"))
                 .certificate();
 
-        CertificateFacts facts = CertificateFacts.read(file).get(0);
+        CertificateInfo info = CertificateInfo.read(file).get(0);
 
-        assertEquals("CN=node1", facts.subject());
-        assertEquals(Set.of("10.0.0.1", "etcd.example", "fd00:0:0:0:0:0:0:1"), Set.copyOf(facts.hosts()));
-        assertTrue(facts.clientAuthentication());
-        assertTrue(facts.covers("[fd00::1]"));
+        assertEquals("CN=node1", info.subject());
+        assertEquals(Set.of("10.0.0.1", "etcd.example", "fd00:0:0:0:0:0:0:1"), Set.copyOf(info.hosts()));
+        assertTrue(info.clientAuthentication());
+        assertTrue(info.matchesHost("[fd00::1]"));
     }
 
     @ParameterizedTest
@@ -42,19 +42,19 @@ class CertificateFactsTest {
         "anyExtendedKeyUsage, true, true",
         "'', true, true",
     })
-    void extendedKeyUsageSaysWhoMayUseTheCertificate(String uses, boolean server, boolean client) throws Exception {
+    void read_extendedKeyUsage_determinesAllowedRoles(String usages, boolean server, boolean client) throws Exception {
         Path file = directory.resolve("cert.pem");
-        List<String> use = uses.isEmpty() ? List.of() : List.of("-addext", "extendedKeyUsage=" + uses);
+        List<String> options = usages.isEmpty() ? List.of() : List.of("-addext", "extendedKeyUsage=" + usages);
         List<String> command = new ArrayList<>(List.of("openssl", "req", "-x509", "-nodes", "-newkey", "ec"));
         command.addAll(List.of("-pkeyopt", "ec_paramgen_curve:P-256", "-subj", "/O=x/CN=a\\,b"));
         command.addAll(List.of("-keyout", directory.resolve("key.pem").toString(), "-out", file.toString()));
-        command.addAll(use);
+        command.addAll(options);
         Commands.run(command);
 
-        CertificateFacts facts = CertificateFacts.read(file).get(0);
-        assertEquals(server, facts.serverAuthentication());
-        assertEquals(client, facts.clientAuthentication());
-        assertEquals(List.of(), facts.hosts());
+        CertificateInfo info = CertificateInfo.read(file).get(0);
+        assertEquals(server, info.serverAuthentication());
+        assertEquals(client, info.clientAuthentication());
+        assertEquals(List.of(), info.hosts());
     }
 
     @ParameterizedTest
@@ -70,8 +70,8 @@ class CertificateFactsTest {
         "x.y.star.example, false",
         "example, false",
     })
-    void hostIsMatchedAsInHttps(String host, boolean covered) {
-        CertificateFacts facts = new CertificateFacts(
+    void matchesHost_followsRfc6125(String host, boolean matches) {
+        CertificateInfo info = new CertificateInfo(
                 "CN=b.example",
                 false,
                 Instant.EPOCH,
@@ -80,6 +80,6 @@ class CertificateFactsTest {
                 true,
                 true);
 
-        assertEquals(covered, facts.covers(host));
+        assertEquals(matches, info.matchesHost(host));
     }
 }

@@ -8,26 +8,26 @@ import java.util.function.Consumer;
  * Counts the places where a file is damaged, and keeps the first of them. If half a file is missing, there are too many
  * to list.
  */
-public final class Corruptions implements Consumer<Corruption> {
+public final class CorruptionCollector implements Consumer<Corruption> {
 
-    private static final int KEPT = 20;
+    private static final int MAX_RETAINED = 20;
 
-    private final List<Corruption> first = new ArrayList<>();
+    private final List<Corruption> retained = new ArrayList<>();
     private long count;
 
     @Override
     public void accept(Corruption corruption) {
         // The same damaged page may be read for several buckets.
-        if (!first.contains(corruption)) {
+        if (!retained.contains(corruption)) {
             count++;
-            if (first.size() < KEPT) {
-                first.add(corruption);
+            if (retained.size() < MAX_RETAINED) {
+                retained.add(corruption);
             }
         }
     }
 
-    public List<Corruption> first() {
-        return List.copyOf(first);
+    public List<Corruption> retained() {
+        return List.copyOf(retained);
     }
 
     public long count() {

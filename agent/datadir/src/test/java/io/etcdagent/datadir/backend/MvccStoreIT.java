@@ -7,7 +7,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import io.etcd.jetcd.api.KeyValue;
 import io.etcdagent.datadir.CorruptionException;
 import io.etcdagent.datadir.backend.KeyStore.Change;
-import io.etcdagent.datadir.testing.Etcd;
+import io.etcdagent.datadir.testing.EtcdFixture;
 import io.etcdagent.datadir.testing.StoreWriter;
 import io.etcdagent.testkit.Await;
 import io.etcdagent.testkit.Commands;
@@ -32,105 +32,107 @@ import org.junit.jupiter.api.io.TempDir;
 
 /** Compares the content of a backend file with the answers of the etcd that wrote it. */
 @Timeout(600)
-class KeyStoreIT {
+class MvccStoreIT {
 
-    private static final Duration SOON = Duration.ofMinutes(1);
-    private static final int SOME = 2000;
+    private static final Duration TIMEOUT = Duration.ofMinutes(1);
+    private static final int KEY_COUNT = 2000;
 
     @TempDir
     Path directory;
 
     /** Reads from a file, which must be undamaged. */
-    private static <T> T read(Path file, KeyStore.Reading<T> reading) throws IOException, CorruptionException {
-        KeyStore.Result<T> read = KeyStore.read(file, reading);
-        assertEquals(List.of(), read.corruptions().first());
-        return read.value();
+    private static <T> T read(Path file, KeyStore.Reading<T> query) throws IOException, CorruptionException {
+        KeyStore.Result<T> result = KeyStore.read(file, query);
+        assertEquals(List.of(), result.corruptions().retained());
+        return result.value();
     }
 
     @Test
-    void theFileOfEtcdSaysWhatEtcdSays() throws Exception {
-        try (Etcd etcd = new Etcd()) {
+    void read_matchesResponsesOfRunningEtcd() throws Exception {
+        try (EtcdFixture etcd = new EtcdFixture()) {
             RandomWrites writes = new RandomWrites(etcd, 7);
-            long first = writes.put(SOME);
-            writes.put(SOME);
-            assertSame(etcd, first);
+            long first = writes.put(KEY_COUNT);
+            writes.put(KEY_COUNT);
+            assertMatchesEtcd(etcd, first);
             etcd.compact(first);
-            long second = writes.put(SOME);
-            assertSame(etcd, first);
-            assertOtherRevisionsAreRefused(etcd, first, second);
+            long second = writes.put(KEY_COUNT);
+            assertMatchesEtcd(etcd, first);
+            assertOutOfRangeRevisionsFail(etcd, first, second);
 
-            long bare = etcd.grant(77);
-            writes.put(SOME);
-            assertSame(etcd, second);
-            Map<Long, Set<String>> leased = new TreeMap<>();
-            writes.leases().forEach(lease -> leased.put(lease, new TreeSet<>()));
-            leased.put(bare, new TreeSet<>());
+            long unusedLease = etcd.grantLease(77);
+            writes.put(KEY_COUNT);
+            assertMatchesEtcd(etcd, second);
+            Map<Long, Set<String>> expectedLeases = new TreeMap<>();
+            writes.leases().forEach(lease -> expectedLeases.put(lease, new TreeSet<>()));
+            expectedLeases.put(unusedLease, new TreeSet<>());
             for (KeyValue key : etcd.keys(0)) {
                 if (key.getLease() != 0) {
-                    leased.getOrDefault(key.getLease(), Set.of())
+                    expectedLeases
+                            .getOrDefault(key.getLease(), Set.of())
                             .add(latin1(key.getKey().toByteArray()));
                 }
             }
             String member = Long.toHexString(etcd.status().getHeader().getMemberId());
-            String removed = etcd.ctl().addLearner("m2", "http://127.0.0.1:2", SOON);
-            etcd.ctl().removeMember(removed, SOON);
-            String learner = etcd.ctl().addLearner("m3", "http://127.0.0.1:3", SOON);
+            String removed = etcd.ctl().addLearner("m2", "http://127.0.0.1:2", TIMEOUT);
+            etcd.ctl().removeMember(removed, TIMEOUT);
+            String learner = etcd.ctl().addLearner("m3", "http://127.0.0.1:3", TIMEOUT);
             etcd.member().stop();
 
-            Map<Long, Set<String>> found = new TreeMap<>();
-            for (KeyStore.Lease lease : read(etcd.file(), KeyStore::leases).leases()) {
-                assertEquals(lease.id() == bare, lease.ttl() == 77);
-                found.put(
+            Map<Long, Set<String>> actual = new TreeMap<>();
+            for (KeyStore.Lease lease :
+                    read(etcd.databaseFile(), KeyStore::leases).leases()) {
+                assertEquals(lease.id() == unusedLease, lease.ttl() == 77);
+                actual.put(
                         lease.id(),
                         new TreeSet<>(
-                                lease.keys().stream().map(KeyStoreIT::latin1).toList()));
+                                lease.keys().stream().map(MvccStoreIT::latin1).toList()));
             }
-            assertEquals(leased, found);
-            KeyStore.Members members = read(etcd.file(), KeyStore::members);
+            assertEquals(expectedLeases, actual);
+            KeyStore.Members members = read(etcd.databaseFile(), KeyStore::members);
             assertEquals(List.of(removed), members.removed());
             assertEquals(
                     Set.of(member + " false " + etcd.member().peerUrl(), learner + " true http://127.0.0.1:3"),
                     members.members().stream()
-                            .map(each -> each.id() + " " + each.learner() + " "
-                                    + each.peerUrls().get(0))
+                            .map(stored -> stored.id() + " " + stored.learner() + " "
+                                    + stored.peerUrls().get(0))
                             .collect(Collectors.toSet()));
-            KeyStore.Info info = read(etcd.file(), KeyStore::info);
+            KeyStore.Info info = read(etcd.databaseFile(), KeyStore::info);
             assertEquals(first, info.compacted());
             assertTrue(info.compactionFinished());
             assertTrue(info.consistentIndex().orElseThrow() > info.revision());
-            BoltCheck.Result check = read(etcd.file(), KeyStore::check);
-            assertTrue(check.sound(), check::toString);
+            BoltCheck.CheckResult check = read(etcd.databaseFile(), KeyStore::check);
+            assertTrue(check.valid(), check::toString);
         }
     }
 
-    private static void assertOtherRevisionsAreRefused(Etcd etcd, long first, long newest) {
+    private static void assertOutOfRangeRevisionsFail(EtcdFixture etcd, long first, long latest) {
         assertEquals(
                 "revision " + (first - 1) + " has been compacted; the oldest one left is " + first,
-                assertThrows(IOException.class, () -> keys(etcd.file(), first - 1))
+                assertThrows(IOException.class, () -> keys(etcd.databaseFile(), first - 1))
                         .getMessage());
         assertEquals(
-                "revision " + (newest + 1) + " is not in this file; the newest is " + newest,
-                assertThrows(IOException.class, () -> keys(etcd.file(), newest + 1))
+                "revision " + (latest + 1) + " is not in this file; the newest is " + latest,
+                assertThrows(IOException.class, () -> keys(etcd.databaseFile(), latest + 1))
                         .getMessage());
     }
 
     /** Compares the keys at the newest and at an earlier revision, and the history of the key with the most changes. */
-    private static void assertSame(Etcd etcd, long earlier) throws Exception {
-        long newest = etcd.revision();
+    private static void assertMatchesEtcd(EtcdFixture etcd, long olderRevision) throws Exception {
+        long latest = etcd.revision();
         // etcd commits writes to the file up to a tenth of a second later.
         Await.until(
                 "all is committed",
-                SOON,
-                () -> read(etcd.file(), KeyStore::info).revision() == newest);
-        assertEquals(withoutValues(etcd.keys(newest)), keys(etcd.file(), newest));
-        assertEquals(withoutValues(etcd.keys(earlier)), keys(etcd.file(), earlier));
-        KeyValue most = Collections.max(etcd.keys(newest), Comparator.comparing(KeyValue::getVersion));
-        List<KeyValue> expected = new ArrayList<>(List.of(most));
-        while (expected.get(0).getVersion() > 1 && expected.get(0).getModRevision() > earlier) {
-            expected.add(0, etcd.key(most.getKey(), expected.get(0).getModRevision() - 1));
+                TIMEOUT,
+                () -> read(etcd.databaseFile(), KeyStore::info).revision() == latest);
+        assertEquals(withoutValues(etcd.keys(latest)), keys(etcd.databaseFile(), latest));
+        assertEquals(withoutValues(etcd.keys(olderRevision)), keys(etcd.databaseFile(), olderRevision));
+        KeyValue mostModified = Collections.max(etcd.keys(latest), Comparator.comparing(KeyValue::getVersion));
+        List<KeyValue> expected = new ArrayList<>(List.of(mostModified));
+        while (expected.get(0).getVersion() > 1 && expected.get(0).getModRevision() > olderRevision) {
+            expected.add(0, etcd.key(mostModified.getKey(), expected.get(0).getModRevision() - 1));
         }
-        byte[] name = most.getKey().toByteArray();
-        List<Change> history = read(etcd.file(), store -> store.history(OptionalLong.empty(), name, true))
+        byte[] name = mostModified.getKey().toByteArray();
+        List<Change> history = read(etcd.databaseFile(), store -> store.history(OptionalLong.empty(), name, true))
                 .changes();
         assertEquals(
                 expected,
@@ -184,7 +186,7 @@ class KeyStoreIT {
     }
 
     @Test
-    void theSizeOfOlderRevisionsIsCounted() throws Exception {
+    void keys_countsBytesOfOlderRevisions() throws Exception {
         Path file = Files.write(
                 directory.resolve("db"),
                 new StoreWriter()
@@ -204,60 +206,60 @@ class KeyStoreIT {
     }
 
     @Test
-    void theEntriesOfRevisionBumpsAreNeitherKeysNorCorruption() throws Exception {
+    void read_revisionBumpEntry_isIgnored() throws Exception {
         StoreWriter store = new StoreWriter().put("a", "1").bump(1000).put("b", "2");
         Path file = Files.write(
                 directory.resolve("db"), store.bump(1000).compacted(2003).write());
 
-        assertEquals(List.of(), read(file, KeyStore::check).damages());
+        assertEquals(List.of(), read(file, KeyStore::check).corruptions());
         assertEquals(2003, read(file, KeyStore::info).revision());
         assertEquals(List.of("a 2 2 1 0 1", "b 1003 1003 1 0 1"), keys(file, 2003));
         assertEquals(List.of(), read(file, KeyStore::leases).leases());
     }
 
     @Test
-    void anEmptyEntryAfterTheLastCompactionIsCorruption() throws Exception {
+    void check_emptyEntryAfterCompaction_reportsCorruption() throws Exception {
         Path file = Files.write(
                 directory.resolve("db"),
                 new StoreWriter().put("a", "1").compacted(2).bump(1).write());
 
-        assertEquals(1, read(file, KeyStore::check).damages().size());
+        assertEquals(1, read(file, KeyStore::check).corruptions().size());
     }
 
     /** Simulates commits with two files, one with a single key and one with many, which overwrite each other. */
     @Test
-    void aReadDuringCommitsSeesASingleCommitOrFails() throws Exception {
+    void read_concurrentCommits_retriesThenFails() throws Exception {
         byte[] before = new StoreWriter().put("before", "1").write();
-        StoreWriter many = new StoreWriter();
+        StoreWriter largeStore = new StoreWriter();
         for (int number = 100; number < 400; number++) {
-            many.put("after-" + number, "1");
+            largeStore.put("after-" + number, "1");
         }
-        byte[] after = many.write();
+        byte[] after = largeStore.write();
         Path file = Files.write(directory.resolve("db"), before);
-        int[] readings = {0};
+        int[] attempts = {0};
 
         List<KeyStore.Key> keys = read(file, store -> {
-            List<KeyStore.Key> found =
+            List<KeyStore.Key> actual =
                     store.keys(OptionalLong.empty(), new byte[0]).keys();
-            if (readings[0]++ == 0) {
+            if (attempts[0]++ == 0) {
                 Files.write(file, after);
             }
-            return found;
+            return actual;
         });
         assertEquals(300, keys.size());
-        assertEquals(2, readings[0]);
+        assertEquals(2, attempts[0]);
 
-        String refusal = String.valueOf(assertThrows(
+        String message = String.valueOf(assertThrows(
                         IOException.class,
-                        () -> read(file, store -> Files.write(file, readings[0]++ % 2 == 0 ? before : after)))
+                        () -> read(file, store -> Files.write(file, attempts[0]++ % 2 == 0 ? before : after)))
                 .getMessage());
-        assertTrue(refusal.contains("etcd-agentctl snapshot"), refusal);
-        assertEquals(5, readings[0]);
+        assertTrue(message.contains("etcd-agentctl snapshot"), message);
+        assertEquals(5, attempts[0]);
     }
 
     /** Uses the heap size of etcd-agentctl. */
     @Test
-    void aHundredThousandKeysFitIntoTheHeapOfTheTool() throws Exception {
+    void keys_hundredThousandKeys_fitIn64MibHeap() throws Exception {
         int count = 100_000;
         StoreWriter store = new StoreWriter();
         for (int number = 0; number < count; number++) {
@@ -265,13 +267,13 @@ class KeyStoreIT {
                     String.format("/registry/pods/some-namespace/some-deployment-%010d", number * 7919L % count), "v");
         }
         Path file = Files.write(directory.resolve("db"), store.write());
-        assertEquals(count + "\n", Commands.runJava("64m", Reading.class, file.toString()));
+        assertEquals(count + "\n", Commands.runJava("64m", ReadKeysMain.class, file.toString()));
     }
 
     /** Reads a file in a process of its own. */
-    static final class Reading {
+    static final class ReadKeysMain {
 
-        private Reading() {}
+        private ReadKeysMain() {}
 
         public static void main(String[] arguments) throws Exception {
             System.out.println(read(Path.of(arguments[0]), store -> store.keys(OptionalLong.empty(), new byte[0]))

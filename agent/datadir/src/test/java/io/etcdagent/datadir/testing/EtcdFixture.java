@@ -29,11 +29,11 @@ import java.util.List;
 import java.util.concurrent.TimeUnit;
 
 /** A cluster with one member, and a client for it. */
-public final class Etcd implements AutoCloseable {
+public final class EtcdFixture implements AutoCloseable {
 
-    private static final Duration SOON = Duration.ofMinutes(1);
-    private static final ByteString ALL = ByteString.copyFrom(new byte[1]);
-    private static final int PAGE = 5000;
+    private static final Duration TIMEOUT = Duration.ofMinutes(1);
+    private static final ByteString NUL_KEY = ByteString.copyFrom(new byte[1]);
+    private static final int PAGE_SIZE = 5000;
 
     private final LocalCluster cluster;
     private final ManagedChannel channel;
@@ -43,7 +43,7 @@ public final class Etcd implements AutoCloseable {
      *
      * @param flags more of etcd's flags, {@code --name=value}
      */
-    public Etcd(String... flags) {
+    public EtcdFixture(String... flags) {
         cluster = LocalCluster.plain(1, List.of(flags));
         URI url = member().clientUrl();
         channel = NettyChannelBuilder.forAddress(url.getHost(), url.getPort())
@@ -51,9 +51,9 @@ public final class Etcd implements AutoCloseable {
                 .maxInboundMessageSize(Integer.MAX_VALUE)
                 .build();
         // The cluster version is an entry in the log. It may come seconds after etcd has begun to serve.
-        Await.until("the cluster has a version", SOON, () -> {
-            try (InputStream answer = url.resolve("/version").toURL().openStream()) {
-                return !new String(answer.readAllBytes(), StandardCharsets.UTF_8).contains("not_decided");
+        Await.until("the cluster has a version", TIMEOUT, () -> {
+            try (InputStream response = url.resolve("/version").toURL().openStream()) {
+                return !new String(response.readAllBytes(), StandardCharsets.UTF_8).contains("not_decided");
             }
         });
     }
@@ -67,7 +67,7 @@ public final class Etcd implements AutoCloseable {
     }
 
     /** The backend file. */
-    public Path file() {
+    public Path databaseFile() {
         return member().dataDirectory().resolve("member/snap/db");
     }
 
@@ -91,7 +91,7 @@ public final class Etcd implements AutoCloseable {
     }
 
     public long revision() {
-        return kv().range(RangeRequest.newBuilder().setKey(ALL).build())
+        return kv().range(RangeRequest.newBuilder().setKey(NUL_KEY).build())
                 .getHeader()
                 .getRevision();
     }
@@ -99,20 +99,20 @@ public final class Etcd implements AutoCloseable {
     /** Reads all keys at a revision, page by page; 0 is the newest revision. */
     public List<KeyValue> keys(long revision) {
         List<KeyValue> keys = new ArrayList<>();
-        ByteString from = ALL;
+        ByteString from = NUL_KEY;
         while (true) {
             List<KeyValue> page = kv().range(RangeRequest.newBuilder()
                             .setKey(from)
-                            .setRangeEnd(ALL)
-                            .setLimit(PAGE)
+                            .setRangeEnd(NUL_KEY)
+                            .setLimit(PAGE_SIZE)
                             .setRevision(revision)
                             .build())
                     .getKvsList();
             keys.addAll(page);
-            if (page.size() < PAGE) {
+            if (page.size() < PAGE_SIZE) {
                 return keys;
             }
-            from = page.get(PAGE - 1).getKey().concat(ALL);
+            from = page.get(PAGE_SIZE - 1).getKey().concat(NUL_KEY);
         }
     }
 
@@ -126,7 +126,7 @@ public final class Etcd implements AutoCloseable {
     }
 
     /** Grants a lease of that many seconds, and returns its id. */
-    public long grant(long seconds) {
+    public long grantLease(long seconds) {
         return LeaseGrpc.newBlockingStub(channel)
                 .withDeadlineAfter(1, TimeUnit.MINUTES)
                 .leaseGrant(LeaseGrantRequest.newBuilder().setTTL(seconds).build())

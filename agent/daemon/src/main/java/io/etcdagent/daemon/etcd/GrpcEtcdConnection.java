@@ -69,10 +69,10 @@ import java.util.concurrent.CancellationException;
 import java.util.function.Consumer;
 
 /** One member's endpoint over gRPC, through the stubs that jetcd generates from etcd's protocol. */
-final class EtcdMember implements EtcdConnection {
+final class GrpcEtcdConnection implements EtcdConnection {
 
     /** The limit for responses about leases, because of the agent's small memory. */
-    private static final int MOST_BYTES_OF_LEASES = 2 << 20;
+    private static final int MAX_LEASE_RESPONSE_BYTES = 2 << 20;
 
     /** The key that {@code etcdctl endpoint health} reads; it need not exist. */
     private static final String HEALTH_KEY = "health";
@@ -80,36 +80,36 @@ final class EtcdMember implements EtcdConnection {
     /**
      * {@code LeaseLeases}, which etcd has since 3.3 and jetcd's copy of the protocol lacks. Its request has no fields.
      */
-    private static final MethodDescriptor<Empty, List<LeaseId>> LEASES =
+    private static final MethodDescriptor<Empty, List<LeaseId>> LEASES_METHOD =
             MethodDescriptor.<Empty, List<LeaseId>>newBuilder()
                     .setType(MethodDescriptor.MethodType.UNARY)
                     .setFullMethodName(MethodDescriptor.generateFullMethodName(LeaseGrpc.SERVICE_NAME, "LeaseLeases"))
                     .setRequestMarshaller(ProtoUtils.marshaller(Empty.getDefaultInstance()))
-                    .setResponseMarshaller(new RawMarshaller<>(EtcdMember::leaseIds))
+                    .setResponseMarshaller(new RawMarshaller<>(GrpcEtcdConnection::parseLeaseIds))
                     .build();
 
-    private static final MethodDescriptor<RangeRequest, KeyPage> PAGE =
+    private static final MethodDescriptor<RangeRequest, KeyPage> PAGE_METHOD =
             RawMarshaller.method(KVGrpc.getRangeMethod(), KeyPage::new);
 
     private final URI endpoint;
     private final EtcdChannel channel;
-    private final EtcdCalls etcd;
-    private final String ownKeys;
+    private final RpcInvoker etcd;
+    private final String keyPrefix;
 
-    private volatile Optional<Heard> heard = Optional.empty();
+    private volatile Optional<CachedCluster> cachedCluster = Optional.empty();
 
     /**
      * The cluster that a status reported, and the channel in use just before that call. As long as the channel is still
      * the current one, the answer came over it.
      */
-    private record Heard(ManagedChannel channel, ClusterId cluster) {}
+    private record CachedCluster(ManagedChannel channel, ClusterId cluster) {}
 
     /** @param credentials who the agent is to this member */
-    EtcdMember(URI endpoint, EtcdChannel channel, Credentials credentials) {
+    GrpcEtcdConnection(URI endpoint, EtcdChannel channel, Credentials credentials) {
         this.endpoint = endpoint;
         this.channel = channel;
-        this.etcd = new EtcdCalls(endpoint, channel, credentials);
-        this.ownKeys = credentials.prefix();
+        this.etcd = new RpcInvoker(endpoint, channel, credentials);
+        this.keyPrefix = credentials.prefix();
     }
 
     @Override
@@ -122,104 +122,110 @@ final class EtcdMember implements EtcdConnection {
     }
 
     @Override
-    public MemberList members(Duration deadline) throws EtcdException {
+    public MemberList members(Duration timeout) throws EtcdException {
         MemberListRequest request = MemberListRequest.getDefaultInstance();
-        MemberListResponse answer = etcd.call(ClusterGrpc.getMemberListMethod(), request, "list members", deadline);
-        return MemberList.of(answer.getHeader(), answer.getMembersList());
+        MemberListResponse response = etcd.call(ClusterGrpc.getMemberListMethod(), request, "list members", timeout);
+        return MemberList.of(response.getHeader(), response.getMembersList());
     }
 
     @Override
-    public MemberStatus status(Duration deadline) throws EtcdException {
-        Optional<ManagedChannel> before = channel.current();
+    public MemberStatus status(Duration timeout) throws EtcdException {
+        Optional<ManagedChannel> channelBeforeCall = channel.current();
         MemberStatus status = MemberStatus.of(
-                etcd.call(MaintenanceGrpc.getStatusMethod(), StatusRequest.getDefaultInstance(), "status", deadline));
-        heard = before.map(over -> new Heard(over, status.clusterId()));
+                etcd.call(MaintenanceGrpc.getStatusMethod(), StatusRequest.getDefaultInstance(), "status", timeout));
+        cachedCluster = channelBeforeCall.map(rpcChannel -> new CachedCluster(rpcChannel, status.clusterId()));
         return status;
     }
 
     @Override
-    public Optional<ClusterId> knownClusterId() {
-        return heard.filter(last -> channel.current().equals(Optional.of(last.channel())))
-                .map(Heard::cluster);
+    public Optional<ClusterId> cachedClusterId() {
+        return cachedCluster
+                .filter(cached -> channel.current().equals(Optional.of(cached.channel())))
+                .map(CachedCluster::cluster);
     }
 
     /** {@inheritDoc} Sorted, because etcd lists them in a different order each time, which would look like a change. */
     @Override
-    public List<Alarm> alarms(Duration deadline) throws EtcdException {
-        AlarmRequest everyAlarm =
+    public List<Alarm> alarms(Duration timeout) throws EtcdException {
+        AlarmRequest request =
                 AlarmRequest.newBuilder().setAction(AlarmAction.GET).build();
-        return etcd.call(MaintenanceGrpc.getAlarmMethod(), everyAlarm, "list alarms", deadline).getAlarmsList().stream()
+        return etcd.call(MaintenanceGrpc.getAlarmMethod(), request, "list alarms", timeout).getAlarmsList().stream()
                 .map(Alarm::of)
                 .sorted(Comparator.comparing(Alarm::member).thenComparing(Alarm::kind))
                 .toList();
     }
 
     @Override
-    public void disarm(Alarm alarm, Duration deadline) throws EtcdException {
+    public void disarm(Alarm alarm, Duration timeout) throws EtcdException {
         AlarmRequest request = AlarmRequest.newBuilder()
                 .setAction(AlarmAction.DEACTIVATE)
                 .setMemberID(alarm.member().value())
                 .setAlarmValue(alarm.number())
                 .build();
-        String what =
+        String action =
                 "disarm the alarm " + alarm.kind() + " of " + alarm.member().hex();
-        etcd.call(MaintenanceGrpc.getAlarmMethod(), request, what, deadline);
+        etcd.call(MaintenanceGrpc.getAlarmMethod(), request, action, timeout);
     }
 
     @Override
-    public Member addMember(List<URI> peerUrls, boolean learner, Duration deadline) throws EtcdException {
+    public Member addMember(List<URI> peerUrls, boolean learner, Duration timeout) throws EtcdException {
         List<String> urls = peerUrls.stream().map(URI::toString).toList();
         MemberAddRequest request = MemberAddRequest.newBuilder()
                 .addAllPeerURLs(urls)
                 .setIsLearner(learner)
                 .build();
-        String what = "add a member at " + String.join(",", urls);
-        return Member.of(etcd.call(ClusterGrpc.getMemberAddMethod(), request, what, deadline)
+        String action = "add a member at " + String.join(",", urls);
+        return Member.of(etcd.call(ClusterGrpc.getMemberAddMethod(), request, action, timeout)
                 .getMember());
     }
 
     @Override
-    public MemberList removeMember(MemberId member, Duration deadline) throws EtcdException {
+    public MemberList removeMember(MemberId member, Duration timeout) throws EtcdException {
         MemberRemoveRequest request =
                 MemberRemoveRequest.newBuilder().setID(member.value()).build();
-        MemberRemoveResponse answer =
-                etcd.call(ClusterGrpc.getMemberRemoveMethod(), request, "remove member " + member.hex(), deadline);
-        return MemberList.of(answer.getHeader(), answer.getMembersList());
+        MemberRemoveResponse response =
+                etcd.call(ClusterGrpc.getMemberRemoveMethod(), request, "remove member " + member.hex(), timeout);
+        return MemberList.of(response.getHeader(), response.getMembersList());
     }
 
     @Override
-    public MemberList promoteMember(MemberId learner, Duration deadline) throws EtcdException {
+    public MemberList promoteMember(MemberId learner, Duration timeout) throws EtcdException {
         MemberPromoteRequest request =
                 MemberPromoteRequest.newBuilder().setID(learner.value()).build();
-        MemberPromoteResponse answer =
-                etcd.call(ClusterGrpc.getMemberPromoteMethod(), request, "promote learner " + learner.hex(), deadline);
-        return MemberList.of(answer.getHeader(), answer.getMembersList());
+        MemberPromoteResponse response =
+                etcd.call(ClusterGrpc.getMemberPromoteMethod(), request, "promote learner " + learner.hex(), timeout);
+        return MemberList.of(response.getHeader(), response.getMembersList());
     }
 
     @Override
-    public void moveLeader(MemberId to, Duration deadline) throws EtcdException {
+    public void moveLeader(MemberId transferee, Duration timeout) throws EtcdException {
         MoveLeaderRequest request =
-                MoveLeaderRequest.newBuilder().setTargetID(to.value()).build();
-        etcd.call(MaintenanceGrpc.getMoveLeaderMethod(), request, "move leadership to " + to.hex(), deadline);
+                MoveLeaderRequest.newBuilder().setTargetID(transferee.value()).build();
+        etcd.call(MaintenanceGrpc.getMoveLeaderMethod(), request, "move leadership to " + transferee.hex(), timeout);
     }
 
     @Override
-    public void defragment(Duration deadline) throws EtcdException {
+    public void defragment(Duration timeout) throws EtcdException {
         DefragmentRequest request = DefragmentRequest.getDefaultInstance();
-        etcd.call(MaintenanceGrpc.getDefragmentMethod(), request, "defragment", deadline);
+        etcd.call(MaintenanceGrpc.getDefragmentMethod(), request, "defragment", timeout);
     }
 
     @Override
-    public void snapshot(SnapshotReceiver to, Duration deadline, Duration progress) throws EtcdException, IOException {
-        EtcdSnapshot snapshot = new EtcdSnapshot(etcd.failures(), Deadline.after(deadline, System::nanoTime), progress);
-        etcd.<Long, IOException>attempt(
-                EtcdSnapshot.WHAT, Needs.ROOT, deadline, (over, options) -> snapshot.download(over, options, to));
+    public void snapshot(SnapshotReceiver receiver, Duration timeout, Duration idleTimeout)
+            throws EtcdException, IOException {
+        SnapshotDownload snapshot =
+                new SnapshotDownload(etcd.errors(), Deadline.after(timeout, System::nanoTime), idleTimeout);
+        etcd.<Long, IOException>invoke(
+                SnapshotDownload.ACTION,
+                Needs.ROOT,
+                timeout,
+                (rpcChannel, options) -> snapshot.download(rpcChannel, options, receiver));
     }
 
     @Override
-    public void linearizableRead(Duration deadline) throws EtcdException {
+    public void linearizableRead(Duration timeout) throws EtcdException {
         try {
-            etcd.call(KVGrpc.getRangeMethod(), oneKey(HEALTH_KEY), "read through the quorum", deadline);
+            etcd.call(KVGrpc.getRangeMethod(), singleKeyRequest(HEALTH_KEY), "read through the quorum", timeout);
         } catch (EtcdException e) {
             // etcd checks permissions only after a quorum has confirmed the read.
             if (e.kind() != Kind.PERMISSION_DENIED) {
@@ -229,92 +235,94 @@ final class EtcdMember implements EtcdConnection {
     }
 
     @Override
-    public long revision(Duration deadline) throws EtcdException {
+    public long revision(Duration timeout) throws EtcdException {
         // The agent's own role may read this key.
-        return etcd.call(KVGrpc.getRangeMethod(), oneKey(ownKeys + "/"), "ask for the revision", deadline)
+        return etcd.call(KVGrpc.getRangeMethod(), singleKeyRequest(keyPrefix + "/"), "ask for the revision", timeout)
                 .getHeader()
                 .getRevision();
     }
 
     @Override
-    public KvHash hashKv(long revision, Duration deadline) throws EtcdException {
+    public KvHash hashKv(long revision, Duration timeout) throws EtcdException {
         HashKVRequest request = HashKVRequest.newBuilder().setRevision(revision).build();
         return KvHash.of(
                 revision,
-                etcd.call(MaintenanceGrpc.getHashKVMethod(), request, "hash the keys up to " + revision, deadline));
+                etcd.call(MaintenanceGrpc.getHashKVMethod(), request, "hash the keys up to " + revision, timeout));
     }
 
     @Override
-    public void compact(long revision, Duration deadline) throws EtcdException {
+    public void compact(long revision, Duration timeout) throws EtcdException {
         CompactionRequest request = CompactionRequest.newBuilder()
                 .setRevision(revision)
                 .setPhysical(true)
                 .build();
-        etcd.call(KVGrpc.getCompactMethod(), request, "compact up to revision " + revision, deadline);
+        etcd.call(KVGrpc.getCompactMethod(), request, "compact up to revision " + revision, timeout);
     }
 
     @Override
-    public Optional<KeyValue> get(String key, Duration deadline) throws EtcdException {
-        return keyValues(oneKey(key), "get " + key, deadline).stream().findFirst();
+    public Optional<KeyValue> get(String key, Duration timeout) throws EtcdException {
+        return keyValues(singleKeyRequest(key), "get " + key, timeout).stream().findFirst();
     }
 
     @Override
-    public List<KeyValue> list(String prefix, Duration deadline) throws EtcdException {
-        byte[] first = prefix.getBytes(StandardCharsets.UTF_8);
+    public List<KeyValue> list(String prefix, Duration timeout) throws EtcdException {
+        byte[] prefixBytes = prefix.getBytes(StandardCharsets.UTF_8);
         RangeRequest request = RangeRequest.newBuilder()
-                .setKey(ByteString.copyFrom(first))
-                .setRangeEnd(ByteString.copyFrom(KeyPage.endOf(first)))
+                .setKey(ByteString.copyFrom(prefixBytes))
+                .setRangeEnd(ByteString.copyFrom(KeyPage.prefixEnd(prefixBytes)))
                 .setSortTarget(SortTarget.CREATE)
                 .setSortOrder(SortOrder.ASCEND)
                 .build();
-        return keyValues(request, "list keys under " + prefix, deadline);
+        return keyValues(request, "list keys under " + prefix, timeout);
     }
 
-    private List<KeyValue> keyValues(RangeRequest request, String what, Duration deadline) throws EtcdException {
-        return etcd.call(KVGrpc.getRangeMethod(), request, what, deadline).getKvsList().stream()
+    private List<KeyValue> keyValues(RangeRequest request, String action, Duration timeout) throws EtcdException {
+        return etcd.call(KVGrpc.getRangeMethod(), request, action, timeout).getKvsList().stream()
                 .map(KeyValue::of)
                 .toList();
     }
 
-    private static RangeRequest oneKey(String key) {
+    private static RangeRequest singleKeyRequest(String key) {
         return RangeRequest.newBuilder().setKey(ByteString.copyFromUtf8(key)).build();
     }
 
     @Override
-    public Transaction.Outcome commit(Transaction transaction, Duration deadline) throws EtcdException {
-        TxnResponse answer = etcd.call(KVGrpc.getTxnMethod(), transaction.request(), "commit a transaction", deadline);
-        return new Transaction.Outcome(answer.getSucceeded(), answer.getHeader().getRevision());
+    public Transaction.Outcome commit(Transaction transaction, Duration timeout) throws EtcdException {
+        TxnResponse response =
+                etcd.call(KVGrpc.getTxnMethod(), transaction.toRequest(), "commit a transaction", timeout);
+        return new Transaction.Outcome(
+                response.getSucceeded(), response.getHeader().getRevision());
     }
 
     @Override
-    public Optional<KeyPage> page(PageRequest page, int mostBytes, Duration deadline, Consumer<Runnable> canceller)
+    public Optional<KeyPage> page(PageRequest page, int maxBytes, Duration timeout, Consumer<Runnable> canceller)
             throws EtcdException {
         RangeRequest request = RangeRequest.newBuilder()
                 .setKey(ByteString.copyFrom(page.from()))
                 .setRangeEnd(ByteString.copyFrom(page.end()))
                 .setLimit(page.limit())
                 .setRevision(page.revision())
-                .setSerializable(page.anyState())
+                .setSerializable(page.serializable())
                 .setKeysOnly(page.keysOnly())
                 .build();
         CancellableContext context = Context.ROOT.withCancellation();
         canceller.accept(() -> context.cancel(new CancellationException("nobody wants the keys any more")));
-        Context before = context.attach();
+        Context previousContext = context.attach();
         try {
-            return Optional.of(etcd.call(PAGE, request, "read keys", Needs.DATA, deadline, mostBytes));
+            return Optional.of(etcd.call(PAGE_METHOD, request, "read keys", Needs.USER_DATA, timeout, maxBytes));
         } catch (EtcdException e) {
-            if (StatusMapping.isTooLong(e.getCause())) {
+            if (GrpcErrorMapper.isResponseTooLarge(e.getCause())) {
                 return Optional.empty();
             }
             throw e;
         } finally {
-            context.detach(before);
+            context.detach(previousContext);
         }
     }
 
     @Override
-    public Changes changes(byte[] prefix, long fromRevision, Duration deadline) throws EtcdException {
-        return EtcdWatch.read(etcd, prefix, fromRevision, deadline);
+    public WatchStream changes(byte[] prefix, long fromRevision, Duration timeout) throws EtcdException {
+        return EtcdWatch.read(etcd, prefix, fromRevision, timeout);
     }
 
     @Override
@@ -323,29 +331,29 @@ final class EtcdMember implements EtcdConnection {
     }
 
     @Override
-    public LeaseId grantLease(Duration timeToLive, Duration deadline) throws EtcdException {
+    public LeaseId grantLease(Duration timeToLive, Duration timeout) throws EtcdException {
         LeaseGrantRequest request = LeaseGrantRequest.newBuilder()
                 .setTTL(Math.max(1, timeToLive.plusSeconds(1).minusNanos(1).toSeconds()))
                 .build();
-        return new LeaseId(etcd.call(LeaseGrpc.getLeaseGrantMethod(), request, "grant a lease", deadline)
+        return new LeaseId(etcd.call(LeaseGrpc.getLeaseGrantMethod(), request, "grant a lease", timeout)
                 .getID());
     }
 
     @Override
-    public Duration keepAlive(LeaseId lease, Duration deadline) throws EtcdException {
+    public Duration keepAlive(LeaseId lease, Duration timeout) throws EtcdException {
         LeaseKeepAliveRequest request =
                 LeaseKeepAliveRequest.newBuilder().setID(lease.value()).build();
-        String what = "renew lease " + lease.hex();
-        return etcd.attempt(what, Needs.KEYS, deadline, (over, options) -> {
+        String action = "renew lease " + lease.hex();
+        return etcd.invoke(action, Needs.AGENT_KEYS, timeout, (rpcChannel, options) -> {
             // etcd answers the requests of this stream one by one, and ends the stream once we have ended our side. So
             // one request followed by the end gives one response and the end.
-            Iterator<LeaseKeepAliveResponse> answers = ClientCalls.blockingServerStreamingCall(
-                    over, LeaseGrpc.getLeaseKeepAliveMethod(), options, request);
-            if (!answers.hasNext()) {
-                throw etcd.failures().exception(Kind.UNREACHABLE, "\"" + what + "\" ended without an answer", null);
+            Iterator<LeaseKeepAliveResponse> responses = ClientCalls.blockingServerStreamingCall(
+                    rpcChannel, LeaseGrpc.getLeaseKeepAliveMethod(), options, request);
+            if (!responses.hasNext()) {
+                throw etcd.errors().exception(Kind.UNREACHABLE, "\"" + action + "\" ended without an answer", null);
             }
-            long seconds = answers.next().getTTL();
-            answers.forEachRemaining(unexpected -> {});
+            long seconds = responses.next().getTTL();
+            responses.forEachRemaining(unexpected -> {});
             if (seconds <= 0) {
                 throw expired(lease);
             }
@@ -354,15 +362,15 @@ final class EtcdMember implements EtcdConnection {
     }
 
     private EtcdException expired(LeaseId lease) {
-        return etcd.failures().exception(Kind.NOT_FOUND, "lease " + lease.hex() + " has expired", null);
+        return etcd.errors().exception(Kind.NOT_FOUND, "lease " + lease.hex() + " has expired", null);
     }
 
     @Override
-    public void revokeLease(LeaseId lease, Duration deadline) throws EtcdException {
+    public void revokeLease(LeaseId lease, Duration timeout) throws EtcdException {
         LeaseRevokeRequest request =
                 LeaseRevokeRequest.newBuilder().setID(lease.value()).build();
         try {
-            etcd.call(LeaseGrpc.getLeaseRevokeMethod(), request, "revoke lease " + lease.hex(), deadline);
+            etcd.call(LeaseGrpc.getLeaseRevokeMethod(), request, "revoke lease " + lease.hex(), timeout);
         } catch (EtcdException e) {
             if (e.kind() != Kind.NOT_FOUND) {
                 throw e;
@@ -371,20 +379,26 @@ final class EtcdMember implements EtcdConnection {
     }
 
     @Override
-    public List<LeaseId> leases(Duration deadline) throws EtcdException {
-        return etcd.call(LEASES, Empty.getDefaultInstance(), "list leases", Needs.DATA, deadline, MOST_BYTES_OF_LEASES);
+    public List<LeaseId> leases(Duration timeout) throws EtcdException {
+        return etcd.call(
+                LEASES_METHOD,
+                Empty.getDefaultInstance(),
+                "list leases",
+                Needs.USER_DATA,
+                timeout,
+                MAX_LEASE_RESPONSE_BYTES);
     }
 
     /** Parses a {@code LeaseLeasesResponse}: its field 2 is a lease, whose field 1 is the id. */
-    private static List<LeaseId> leaseIds(byte[] answer) throws IOException {
+    private static List<LeaseId> parseLeaseIds(byte[] response) throws IOException {
         List<LeaseId> ids = new ArrayList<>();
-        CodedInputStream fields = CodedInputStream.newInstance(answer);
+        CodedInputStream fields = CodedInputStream.newInstance(response);
         for (int tag = fields.readTag(); tag != 0; tag = fields.readTag()) {
             if (WireFormat.getTagFieldNumber(tag) != 2) {
                 fields.skipField(tag);
                 continue;
             }
-            int outer = fields.pushLimit(fields.readRawVarint32());
+            int previousLimit = fields.pushLimit(fields.readRawVarint32());
             for (int field = fields.readTag(); field != 0; field = fields.readTag()) {
                 if (WireFormat.getTagFieldNumber(field) == 1) {
                     ids.add(new LeaseId(fields.readInt64()));
@@ -392,36 +406,41 @@ final class EtcdMember implements EtcdConnection {
                     fields.skipField(field);
                 }
             }
-            fields.popLimit(outer);
+            fields.popLimit(previousLimit);
         }
         return ids;
     }
 
     @Override
-    public LeaseFacts lease(LeaseId lease, Duration deadline) throws EtcdException {
-        Deadline end = Deadline.after(deadline, System::nanoTime);
+    public LeaseInfo lease(LeaseId lease, Duration timeout) throws EtcdException {
+        Deadline deadline = Deadline.after(timeout, System::nanoTime);
         try {
-            return lease(lease, true, deadline);
+            return lease(lease, true, timeout);
         } catch (EtcdException e) {
-            if (StatusMapping.isTooLong(e.getCause())) {
-                return lease(lease, false, end.remaining());
+            if (GrpcErrorMapper.isResponseTooLarge(e.getCause())) {
+                return lease(lease, false, deadline.remaining());
             }
             throw e;
         }
     }
 
-    private LeaseFacts lease(LeaseId lease, boolean withKeys, Duration deadline) throws EtcdException {
+    private LeaseInfo lease(LeaseId lease, boolean withKeys, Duration timeout) throws EtcdException {
         LeaseTimeToLiveRequest request = LeaseTimeToLiveRequest.newBuilder()
                 .setID(lease.value())
                 .setKeys(withKeys)
                 .build();
-        String what = "ask for lease " + lease.hex();
+        String action = "ask for lease " + lease.hex();
         LeaseTimeToLiveResponse response = etcd.call(
-                LeaseGrpc.getLeaseTimeToLiveMethod(), request, what, Needs.DATA, deadline, MOST_BYTES_OF_LEASES);
+                LeaseGrpc.getLeaseTimeToLiveMethod(),
+                request,
+                action,
+                Needs.USER_DATA,
+                timeout,
+                MAX_LEASE_RESPONSE_BYTES);
         if (response.getTTL() < 0) {
             throw expired(lease);
         }
-        return new LeaseFacts(
+        return new LeaseInfo(
                 new LeaseId(response.getID()),
                 Duration.ofSeconds(response.getGrantedTTL()),
                 Duration.ofSeconds(response.getTTL()),
@@ -430,39 +449,40 @@ final class EtcdMember implements EtcdConnection {
     }
 
     @Override
-    public UsersView users(Duration deadline) throws EtcdException {
-        Deadline end = Deadline.after(deadline, System::nanoTime);
-        AuthUserListRequest all = AuthUserListRequest.getDefaultInstance();
+    public UsersView users(Duration timeout) throws EtcdException {
+        Deadline deadline = Deadline.after(timeout, System::nanoTime);
+        AuthUserListRequest listRequest = AuthUserListRequest.getDefaultInstance();
         List<UserView> users = new ArrayList<>();
-        for (String name : etcd.call(AuthGrpc.getUserListMethod(), all, "list users", deadline)
+        for (String name : etcd.call(AuthGrpc.getUserListMethod(), listRequest, "list users", timeout)
                 .getUsersList()) {
-            AuthUserGetRequest one =
+            AuthUserGetRequest getRequest =
                     AuthUserGetRequest.newBuilder().setName(name).build();
             AuthUserGetResponse user =
-                    etcd.call(AuthGrpc.getUserGetMethod(), one, "show user " + name, end.remaining());
+                    etcd.call(AuthGrpc.getUserGetMethod(), getRequest, "show user " + name, deadline.remaining());
             users.add(new UserView(name, List.copyOf(user.getRolesList())));
         }
         return new UsersView(users);
     }
 
     @Override
-    public RolesView roles(Duration deadline) throws EtcdException {
-        Deadline end = Deadline.after(deadline, System::nanoTime);
-        AuthRoleListRequest all = AuthRoleListRequest.getDefaultInstance();
+    public RolesView roles(Duration timeout) throws EtcdException {
+        Deadline deadline = Deadline.after(timeout, System::nanoTime);
+        AuthRoleListRequest listRequest = AuthRoleListRequest.getDefaultInstance();
         List<RoleView> roles = new ArrayList<>();
-        for (String name : etcd.call(AuthGrpc.getRoleListMethod(), all, "list roles", deadline)
+        for (String name : etcd.call(AuthGrpc.getRoleListMethod(), listRequest, "list roles", timeout)
                 .getRolesList()) {
-            AuthRoleGetRequest one =
+            AuthRoleGetRequest getRequest =
                     AuthRoleGetRequest.newBuilder().setRole(name).build();
             AuthRoleGetResponse role =
-                    etcd.call(AuthGrpc.getRoleGetMethod(), one, "show role " + name, end.remaining());
+                    etcd.call(AuthGrpc.getRoleGetMethod(), getRequest, "show role " + name, deadline.remaining());
             roles.add(new RoleView(
-                    name, role.getPermList().stream().map(EtcdMember::view).toList()));
+                    name,
+                    role.getPermList().stream().map(GrpcEtcdConnection::toView).toList()));
         }
         return new RolesView(roles);
     }
 
-    private static PermissionView view(Permission permission) {
+    private static PermissionView toView(Permission permission) {
         return new PermissionView(
                 permission.getPermType().name().toLowerCase(Locale.ROOT),
                 base64(permission.getKey()),

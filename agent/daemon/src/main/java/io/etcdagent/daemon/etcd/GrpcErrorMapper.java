@@ -31,62 +31,67 @@ import org.jspecify.annotations.Nullable;
  *
  * @param credentials who the agent is to this member
  */
-record StatusMapping(URI endpoint, Credentials credentials) {
+record GrpcErrorMapper(URI endpoint, Credentials credentials) {
 
-    private static final String ETCD_SAYS = "etcdserver: ";
+    private static final String ETCD_ERROR_PREFIX = "etcdserver: ";
 
     /** How etcd 3.4 refuses a stream (auth/store.go). */
-    private static final String STREAM_DENIED_BY_ETCD_34 = "auth: permission denied";
+    private static final String ETCD_34_STREAM_DENIED = "auth: permission denied";
 
     /** What gRPC says about a response that exceeds the limit (MessageDeframer). */
-    private static final String TOO_LONG = "gRPC message exceeds maximum size";
+    private static final String MESSAGE_TOO_LARGE = "gRPC message exceeds maximum size";
 
-    private static final String ALERT = "received fatal alert: ";
+    private static final String TLS_ALERT = "received fatal alert: ";
 
     /** Whether the call failed because the response exceeded the limit. */
-    static boolean isTooLong(@Nullable Throwable failure) {
+    static boolean isResponseTooLarge(@Nullable Throwable failure) {
         return failure != null
                 && String.valueOf(Status.fromThrowable(failure).getDescription())
-                        .startsWith(TOO_LONG);
+                        .startsWith(MESSAGE_TOO_LARGE);
     }
 
     /**
      * Describes a call that failed.
      *
-     * @param what what the call was to do, for operators: "list members"
-     * @param within its deadline; empty for a stream, which has none
+     * @param action what the call was to do, for operators: "list members"
+     * @param timeout its deadline; empty for a stream, which has none
      */
-    EtcdException failed(String what, Needs needs, Optional<Duration> within, Throwable failure) {
+    EtcdException map(String action, Needs permission, Optional<Duration> timeout, Throwable failure) {
         Status status = Status.fromThrowable(failure);
-        String said = Objects.requireNonNullElse(status.getDescription(), "");
-        boolean byEtcd = said.startsWith(ETCD_SAYS);
-        if (needs == Needs.DATA && isTooLong(failure)) {
+        String errorText = Objects.requireNonNullElse(status.getDescription(), "");
+        boolean isEtcdError = errorText.startsWith(ETCD_ERROR_PREFIX);
+        if (permission == Needs.USER_DATA && isResponseTooLarge(failure)) {
             return exception(
                     Kind.REFUSED,
-                    "\"" + what + "\" was given up: an answer is longer than the agent accepts (" + said + ")",
+                    "\"" + action + "\" was given up: an answer is longer than the agent accepts (" + errorText + ")",
                     failure);
         }
-        Kind kind = byEtcd ? kindOfEtcdError(status.getCode(), said) : kindOfOtherError(status.getCode(), said);
+        Kind kind = isEtcdError
+                ? classifyEtcdError(status.getCode(), errorText)
+                : classifyTransportError(status.getCode(), errorText);
         String detail = switch (kind) {
             case TIMEOUT ->
-                "no answer to \"" + what + "\""
-                        + within.map(time -> " within " + seconds(time)).orElse("") + (byEtcd ? " (" + said + ")" : "");
-            case UNREACHABLE -> "\"" + what + "\" failed: " + (byEtcd ? said : reason(status));
-            case PERMISSION_DENIED -> "\"" + what + "\" was refused: " + said + ". " + credentials.remedy(needs, said);
+                "no answer to \"" + action + "\""
+                        + timeout.map(time -> " within " + formatDuration(time)).orElse("")
+                        + (isEtcdError ? " (" + errorText + ")" : "");
+            case UNREACHABLE ->
+                "\"" + action + "\" failed: " + (isEtcdError ? errorText : describeTransportError(status));
+            case PERMISSION_DENIED ->
+                "\"" + action + "\" was refused: " + errorText + ". " + credentials.remedy(permission, errorText);
             case NOT_FOUND, COMPACTED, NO_SPACE, REFUSED ->
-                "\"" + what + "\" was refused: " + (said.isEmpty() ? status.getCode() : said);
+                "\"" + action + "\" was refused: " + (errorText.isEmpty() ? status.getCode() : errorText);
         };
         return exception(kind, detail, failure);
     }
 
     /** Describes a watch that etcd cancelled, from the fields of its last {@code WatchResponse}. */
-    EtcdException watchCancelled(String what, Needs needs, long compactRevision, String reason) {
+    EtcdException mapWatchCanceled(String action, Needs permission, long compactRevision, String reason) {
         String why = compactRevision > 0 ? "compacted up to revision " + compactRevision : reason;
-        String detail = "\"" + what + "\" was given up by etcd: " + (why.isEmpty() ? "no reason given" : why);
+        String detail = "\"" + action + "\" was given up by etcd: " + (why.isEmpty() ? "no reason given" : why);
         boolean denied = Stream.of("permission denied", "user name is empty", "invalid auth token", "auth store is old")
                 .anyMatch(reason::contains);
         return denied
-                ? exception(Kind.PERMISSION_DENIED, detail + ". " + credentials.remedy(needs, reason), null)
+                ? exception(Kind.PERMISSION_DENIED, detail + ". " + credentials.remedy(permission, reason), null)
                 : exception(Kind.COMPACTED, detail, null).withOldestRevision(compactRevision);
     }
 
@@ -94,35 +99,35 @@ record StatusMapping(URI endpoint, Credentials credentials) {
         return new EtcdException(kind, endpoint + ": " + detail, cause);
     }
 
-    private static Kind kindOfEtcdError(Status.Code code, String said) {
+    private static Kind classifyEtcdError(Status.Code code, String errorText) {
         // After these errors the call may still have been carried out.
-        if (said.contains("request timed out")) {
+        if (errorText.contains("request timed out")) {
             return Kind.TIMEOUT;
         }
-        if (said.contains("server stopped") || said.contains("leader changed")) {
+        if (errorText.contains("server stopped") || errorText.contains("leader changed")) {
             return Kind.UNREACHABLE;
         }
         // etcd reports a missing user, a wrong password, or a token from before a change of the users as an invalid
         // argument.
-        if (said.contains("user name is empty")
-                || said.contains("authentication failed")
-                || said.contains("revision of auth store is old")) {
+        if (errorText.contains("user name is empty")
+                || errorText.contains("authentication failed")
+                || errorText.contains("revision of auth store is old")) {
             return Kind.PERMISSION_DENIED;
         }
-        if (said.contains("database space exceeded")) {
+        if (errorText.contains("database space exceeded")) {
             return Kind.NO_SPACE;
         }
         return switch (code) {
             case PERMISSION_DENIED, UNAUTHENTICATED -> Kind.PERMISSION_DENIED;
             case NOT_FOUND -> Kind.NOT_FOUND;
-            case OUT_OF_RANGE -> said.contains("future revision") ? Kind.REFUSED : Kind.COMPACTED;
+            case OUT_OF_RANGE -> errorText.contains("future revision") ? Kind.REFUSED : Kind.COMPACTED;
             case DEADLINE_EXCEEDED, CANCELLED -> Kind.TIMEOUT;
             default -> Kind.REFUSED;
         };
     }
 
-    private static Kind kindOfOtherError(Status.Code code, String said) {
-        if (said.startsWith(STREAM_DENIED_BY_ETCD_34)) {
+    private static Kind classifyTransportError(Status.Code code, String errorText) {
+        if (errorText.startsWith(ETCD_34_STREAM_DENIED)) {
             return Kind.PERMISSION_DENIED;
         }
         return switch (code) {
@@ -133,7 +138,7 @@ record StatusMapping(URI endpoint, Credentials credentials) {
         };
     }
 
-    static String seconds(Duration time) {
+    static String formatDuration(Duration time) {
         return time.toMillis() % 1000 == 0 ? time.toSeconds() + " s" : time.toMillis() + " ms";
     }
 
@@ -141,24 +146,24 @@ record StatusMapping(URI endpoint, Credentials credentials) {
      * Why there is no answer. gRPC, Netty and the JDK wrap exceptions into each other; the innermost one that is known
      * here counts.
      */
-    private String reason(Status status) {
+    private String describeTransportError(Status status) {
         List<Throwable> causes = new ArrayList<>();
         for (Throwable cause = status.getCause(); cause != null && causes.size() < 20; cause = cause.getCause()) {
             causes.add(cause);
         }
-        String said = Stream.concat(
+        String errorText = Stream.concat(
                         Stream.ofNullable(status.getDescription()),
                         causes.stream().map(Throwable::getMessage).filter(Objects::nonNull))
                 .distinct()
                 .collect(Collectors.joining(": "));
         Collections.reverse(causes);
         return causes.stream()
-                .flatMap(cause -> known(cause).stream())
+                .flatMap(cause -> describeCause(cause).stream())
                 .findFirst()
-                .orElseGet(() -> unknown(status, said));
+                .orElseGet(() -> describeUnrecognized(status, errorText));
     }
 
-    private static Optional<String> known(Throwable cause) {
+    private static Optional<String> describeCause(Throwable cause) {
         String message = String.valueOf(cause.getMessage());
         if (cause instanceof CertificateExpiredException) {
             return Optional.of("its TLS certificate has expired (" + message + ")");
@@ -180,10 +185,10 @@ record StatusMapping(URI endpoint, Credentials credentials) {
         }
         // Errors of native sockets and TLS alerts differ only in their messages.
         String lower = message.toLowerCase(Locale.ROOT);
-        int alert = lower.indexOf(ALERT);
+        int alert = lower.indexOf(TLS_ALERT);
         if (alert >= 0) {
             return Optional.of("it refused our TLS client certificate or TLS version (alert "
-                    + lower.substring(alert + ALERT.length()) + ")");
+                    + lower.substring(alert + TLS_ALERT.length()) + ")");
         }
         if (lower.contains("no subject alternative") || lower.contains("no name matching")) {
             return Optional.of("its TLS certificate is for another name (" + message + ")");
@@ -200,14 +205,14 @@ record StatusMapping(URI endpoint, Credentials credentials) {
      * Describes a failure without a known cause. A member just closes the connection if it is addressed with http
      * instead of https, or the reverse.
      */
-    private String unknown(Status status, String said) {
-        String lower = said.toLowerCase(Locale.ROOT);
-        boolean hungUp = Stream.of(
+    private String describeUnrecognized(Status status, String errorText) {
+        String lower = errorText.toLowerCase(Locale.ROOT);
+        boolean closedByPeer = Stream.of(
                         "connection reset", "broken pipe", "network closed", "connection closed", "channel shutdown")
                 .anyMatch(lower::contains);
-        if (hungUp) {
+        if (closedByPeer) {
             return "it closed the connection: it stopped, or it does not speak " + endpoint.getScheme();
         }
-        return said.isEmpty() ? status.getCode().name() : said;
+        return errorText.isEmpty() ? status.getCode().name() : errorText;
     }
 }

@@ -19,14 +19,14 @@ import java.util.Locale;
  * What a certificate says about itself.
  *
  * @param subject the distinguished name as in RFC 2253; the serial number if the subject is empty
- * @param anchor whether it can be a trust anchor: it belongs to a CA, is self-signed, or is too old to tell
+ * @param trustAnchor whether it can be a trust anchor: it belongs to a CA, is self-signed, or is too old to tell
  * @param hosts the DNS names and IP addresses that it is valid for, without brackets
  * @param serverAuthentication whether clients accept it from a server: its extended key usage allows that, or is absent
  * @param clientAuthentication whether servers accept it from a client, by the same rule
  */
-public record CertificateFacts(
+public record CertificateInfo(
         String subject,
-        boolean anchor,
+        boolean trustAnchor,
         Instant notBefore,
         Instant notAfter,
         List<String> hosts,
@@ -35,34 +35,34 @@ public record CertificateFacts(
 
     private static final String SERVER_AUTHENTICATION = "1.3.6.1.5.5.7.3.1";
     private static final String CLIENT_AUTHENTICATION = "1.3.6.1.5.5.7.3.2";
-    private static final String ANY_USE = "2.5.29.37.0";
+    private static final String ANY_EXTENDED_KEY_USAGE = "2.5.29.37.0";
 
     /** Older certificates have no extensions, so they do not state their purpose (RFC 5280, section 4.1.2.1). */
     private static final int VERSION_WITH_EXTENSIONS = 3;
 
     /** All certificates in a PEM file, in file order; at least one. */
-    static List<CertificateFacts> read(Path file) throws TlsFilesException {
-        List<CertificateFacts> all = new ArrayList<>();
+    static List<CertificateInfo> read(Path file) throws TlsFilesException {
+        List<CertificateInfo> certificates = new ArrayList<>();
         try {
             for (X509Certificate certificate : AgentPem.of(file).certificates()) {
-                all.add(of(certificate));
+                certificates.add(of(certificate));
             }
-            return all;
+            return certificates;
         } catch (CertificateParsingException e) {
             throw new TlsFilesException(file, "not a readable certificate: " + e.getMessage(), e);
         }
     }
 
-    private static CertificateFacts of(X509Certificate certificate) throws CertificateParsingException {
+    private static CertificateInfo of(X509Certificate certificate) throws CertificateParsingException {
         String subject = certificate.getSubjectX500Principal().getName();
-        return new CertificateFacts(
+        return new CertificateInfo(
                 subject.isEmpty() ? "serial " + certificate.getSerialNumber().toString(16) : subject,
                 isAnchor(certificate),
                 certificate.getNotBefore().toInstant(),
                 certificate.getNotAfter().toInstant(),
                 hosts(certificate),
-                allows(certificate, SERVER_AUTHENTICATION),
-                allows(certificate, CLIENT_AUTHENTICATION));
+                allowsUsage(certificate, SERVER_AUTHENTICATION),
+                allowsUsage(certificate, CLIENT_AUTHENTICATION));
     }
 
     private static boolean isAnchor(X509Certificate certificate) {
@@ -75,11 +75,11 @@ public record CertificateFacts(
      * Whether a CA in one file signed a certificate in another. Also true if a file cannot be read: that is reported
      * where the file is used.
      */
-    public static boolean signed(Path certificates, Path authorities) {
+    public static boolean isSignedBy(Path certificateFile, Path caFile) {
         try {
-            for (X509Certificate certificate : AgentPem.of(certificates).certificates()) {
-                for (X509Certificate authority : AgentPem.of(authorities).certificates()) {
-                    if (signed(certificate, authority)) {
+            for (X509Certificate certificate : AgentPem.of(certificateFile).certificates()) {
+                for (X509Certificate ca : AgentPem.of(caFile).certificates()) {
+                    if (isSignedBy(certificate, ca)) {
                         return true;
                     }
                 }
@@ -90,18 +90,19 @@ public record CertificateFacts(
         }
     }
 
-    private static boolean signed(X509Certificate certificate, X509Certificate authority) {
+    private static boolean isSignedBy(X509Certificate certificate, X509Certificate ca) {
         try {
-            certificate.verify(authority.getPublicKey());
+            certificate.verify(ca.getPublicKey());
             return true;
         } catch (GeneralSecurityException e) {
             return false;
         }
     }
 
-    private static boolean allows(X509Certificate certificate, String use) throws CertificateParsingException {
-        List<String> uses = certificate.getExtendedKeyUsage();
-        return uses == null || uses.contains(use) || uses.contains(ANY_USE);
+    private static boolean allowsUsage(X509Certificate certificate, String usageOid)
+            throws CertificateParsingException {
+        List<String> usages = certificate.getExtendedKeyUsage();
+        return usages == null || usages.contains(usageOid) || usages.contains(ANY_EXTENDED_KEY_USAGE);
     }
 
     private static List<String> hosts(X509Certificate certificate) throws CertificateParsingException {
@@ -114,20 +115,20 @@ public record CertificateFacts(
      * Whether the certificate is valid for a host as a URL names it (RFC 6125). An IP address must be listed as such. A
      * wildcard stands for exactly one label.
      */
-    public boolean covers(String host) {
+    public boolean matchesHost(String host) {
         byte[] address = NetUtil.createByteArrayFromIpAddressString(host);
         if (address != null) {
             // The same IPv6 address can be written in many ways.
             return hosts.stream()
                     .anyMatch(name -> Arrays.equals(address, NetUtil.createByteArrayFromIpAddressString(name)));
         }
-        String wanted = host.toLowerCase(Locale.ROOT);
-        return hosts.stream().anyMatch(name -> sameName(name.toLowerCase(Locale.ROOT), wanted));
+        String hostName = host.toLowerCase(Locale.ROOT);
+        return hosts.stream().anyMatch(name -> matchesName(name.toLowerCase(Locale.ROOT), hostName));
     }
 
-    private static boolean sameName(String certified, String wanted) {
-        int dot = wanted.indexOf('.');
-        boolean star = certified.startsWith("*.") && dot > 0;
-        return star ? certified.substring(1).equals(wanted.substring(dot)) : certified.equals(wanted);
+    private static boolean matchesName(String pattern, String hostName) {
+        int dot = hostName.indexOf('.');
+        boolean isWildcard = pattern.startsWith("*.") && dot > 0;
+        return isWildcard ? pattern.substring(1).equals(hostName.substring(dot)) : pattern.equals(hostName);
     }
 }

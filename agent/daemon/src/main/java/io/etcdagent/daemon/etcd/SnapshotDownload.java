@@ -21,12 +21,12 @@ import java.util.concurrent.TimeUnit;
  * Downloads a member's backend file, in parts of 32 KiB as etcd sends them. It asks for the next part only when the
  * last one was taken, so that no more than gRPC's flow control window is in memory.
  *
- * @param end deadline for the whole download
- * @param progress how long the member may send nothing; the time that the receiver takes does not count
+ * @param deadline deadline for the whole download
+ * @param idleTimeout how long the member may send nothing; the time that the receiver takes does not count
  */
-record EtcdSnapshot(StatusMapping failures, Deadline end, Duration progress) {
+record SnapshotDownload(GrpcErrorMapper errors, Deadline deadline, Duration idleTimeout) {
 
-    static final String WHAT = "take a snapshot";
+    static final String ACTION = "take a snapshot";
 
     /**
      * Passes everything to the receiver, on this thread.
@@ -40,30 +40,30 @@ record EtcdSnapshot(StatusMapping failures, Deadline end, Duration progress) {
                 channel, MaintenanceGrpc.getSnapshotMethod(), options, SnapshotRequest.getDefaultInstance());
         long bytes = 0;
         try {
-            Deadline nextBytes = Deadline.after(progress, end.clock());
+            Deadline idleDeadline = Deadline.after(idleTimeout, deadline.clock());
             while (true) {
-                long nanos =
-                        end.remainingAtMost(nextBytes.remainingAtMost(progress)).toNanos();
-                SnapshotResponse part = EtcdCalls.await(() -> call.read(nanos, TimeUnit.NANOSECONDS));
-                if (part == null) {
+                long nanos = deadline.remainingAtMost(idleDeadline.remainingAtMost(idleTimeout))
+                        .toNanos();
+                SnapshotResponse chunk = RpcInvoker.await(() -> call.read(nanos, TimeUnit.NANOSECONDS));
+                if (chunk == null) {
                     return bytes;
                 }
-                ByteString blob = part.getBlob();
+                ByteString blob = chunk.getBlob();
                 bytes += blob.size();
-                receiver.take(blob.asReadOnlyByteBuffer(), part.getRemainingBytes());
+                receiver.accept(blob.asReadOnlyByteBuffer(), chunk.getRemainingBytes());
                 if (!blob.isEmpty()) {
-                    nextBytes = Deadline.after(progress, end.clock());
+                    idleDeadline = Deadline.after(idleTimeout, deadline.clock());
                 }
             }
         } catch (StatusRuntimeException e) {
             if (e.getStatus().getCode() != Status.Code.DEADLINE_EXCEEDED) {
                 throw e;
             }
-            String why = end.isExpired()
+            String reason = deadline.isExpired()
                     ? "it took too long"
-                    : "no data was received for " + StatusMapping.seconds(progress);
-            throw failures.exception(
-                    Kind.TIMEOUT, "\"" + WHAT + "\" was given up: " + why + "; " + bytes + " bytes had come", e);
+                    : "no data was received for " + GrpcErrorMapper.formatDuration(idleTimeout);
+            throw errors.exception(
+                    Kind.TIMEOUT, "\"" + ACTION + "\" was given up: " + reason + "; " + bytes + " bytes had come", e);
         } finally {
             // No effect on a call that has ended.
             call.cancel("nobody takes the snapshot any more", null);

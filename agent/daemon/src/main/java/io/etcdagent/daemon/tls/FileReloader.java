@@ -15,7 +15,7 @@ import org.slf4j.Logger;
 
 /**
  * An object that is made from files, and made again when the files are renewed while the agent runs. Nothing watches
- * the files. Callers run {@link #look} before they use the object, which checks the files every few seconds at most.
+ * the files. Callers run {@link #reloadIfChanged} before they use the object, which checks the files every few seconds at most.
  * New files are used as soon as all of them fit together. Until then the old ones stay in use, because a renewal may
  * write one file after the other.
  *
@@ -23,10 +23,10 @@ import org.slf4j.Logger;
  *
  * @param <T> what is made from the files
  */
-public final class RenewedFiles<T> {
+public final class FileReloader<T> {
 
     /** Much shorter than the time between two health checks, which notice a renewal in any case. */
-    private static final Duration LOOK_EVERY = Duration.ofSeconds(2);
+    private static final Duration CHECK_INTERVAL = Duration.ofSeconds(2);
 
     private final String name;
     private final List<Path> files;
@@ -34,10 +34,10 @@ public final class RenewedFiles<T> {
     private final Logger log;
     private final LongSupplier nanoClock;
 
-    private final ReentrantLock checking = new ReentrantLock();
+    private final ReentrantLock checkLock = new ReentrantLock();
     // Guarded by checking: the state of the files when they were last read.
-    private List<String> stamps = List.of();
-    private volatile Deadline nextLook;
+    private List<String> loadedVersions = List.of();
+    private volatile Deadline nextCheck;
     private volatile State<T> state = new State<>(0, Optional.empty(), Optional.empty());
 
     /** Reads the files. */
@@ -51,22 +51,22 @@ public final class RenewedFiles<T> {
         T load() throws TlsFilesException;
     }
 
-    private record State<T>(long generation, Optional<T> latest, Optional<String> fault) {}
+    private record State<T>(long generation, Optional<T> latest, Optional<String> error) {}
 
     /**
-     * Reads the files. If they cannot be used, {@link #fault} says why.
+     * Reads the files. If they cannot be used, {@link #error} says why.
      *
      * @param name names all the files, at the beginning of a log message
      * @param files the best known one first
      * @param log gets a message about each change and each new fault, but not about the first reading
      */
-    public RenewedFiles(String name, List<Path> files, Loader<T> loader, Logger log, LongSupplier nanoClock) {
+    public FileReloader(String name, List<Path> files, Loader<T> loader, Logger log, LongSupplier nanoClock) {
         this.name = name;
         this.files = files;
         this.loader = loader;
         this.log = log;
         this.nanoClock = nanoClock;
-        this.nextLook = Deadline.after(LOOK_EVERY, nanoClock);
+        this.nextCheck = Deadline.after(CHECK_INTERVAL, nanoClock);
         load();
     }
 
@@ -81,67 +81,67 @@ public final class RenewedFiles<T> {
     }
 
     /** Why the current files are not used, with the remedy; empty if they are used. */
-    public Optional<String> fault() {
-        return state.fault();
+    public Optional<String> error() {
+        return state.error();
     }
 
     /** Checks the files if a check is due, and reads them if they have changed. */
-    public void look() {
-        if (!nextLook.isExpired() || !checking.tryLock()) {
+    public void reloadIfChanged() {
+        if (!nextCheck.isExpired() || !checkLock.tryLock()) {
             return;
         }
         try {
-            nextLook = Deadline.after(LOOK_EVERY, nanoClock);
-            State<T> old = state;
+            nextCheck = Deadline.after(CHECK_INTERVAL, nanoClock);
+            State<T> previous = state;
             load();
-            State<T> now = state;
-            if (now.generation() != old.generation()) {
+            State<T> current = state;
+            if (current.generation() != previous.generation()) {
                 log.info("{} have changed ({}); the new ones are in use now.", name, files.get(0));
-            } else if (now.fault().isPresent() && !now.fault().equals(old.fault())) {
+            } else if (current.error().isPresent() && !current.error().equals(previous.error())) {
                 log.warn(
                         "{} have changed and cannot be used: {}. {}",
                         name,
-                        now.fault().get(),
-                        now.latest().isPresent()
+                        current.error().get(),
+                        current.latest().isPresent()
                                 ? "The old ones stay in use until they can."
                                 : "They are tried again.");
             }
         } finally {
-            checking.unlock();
+            checkLock.unlock();
         }
     }
 
     private void load() {
-        List<String> before = stampsNow();
+        List<String> versions = currentVersions();
         // Faulty files are tried again even if they look unchanged: they may have been made readable.
-        if (before.equals(stamps) && state.fault().isEmpty()) {
+        if (versions.equals(loadedVersions) && state.error().isEmpty()) {
             return;
         }
         try {
             T loaded = loader.load();
             // If the files have changed meanwhile, this may be a mix of old and new ones. The next check reads them
             // again.
-            if (stampsNow().equals(before)) {
-                stamps = before;
+            if (currentVersions().equals(versions)) {
+                loadedVersions = versions;
                 state = new State<>(state.generation() + 1, Optional.of(loaded), Optional.empty());
             }
         } catch (TlsFilesException e) {
-            stamps = before;
+            loadedVersions = versions;
             state = new State<>(state.generation(), state.latest(), Optional.of(String.valueOf(e.getMessage())));
         }
     }
 
-    private List<String> stampsNow() {
-        return files.stream().map(RenewedFiles::stamp).toList();
+    private List<String> currentVersions() {
+        return files.stream().map(FileReloader::fileVersion).toList();
     }
 
     /**
      * Identifies a version of a file without reading it. It changes if the file is written, or replaced by another one.
      */
-    private static String stamp(Path file) {
+    private static String fileVersion(Path file) {
         try {
-            BasicFileAttributes seen = Files.readAttributes(file, BasicFileAttributes.class);
-            return seen.fileKey() + " " + seen.size() + " " + seen.lastModifiedTime();
+            BasicFileAttributes attributes = Files.readAttributes(file, BasicFileAttributes.class);
+            return attributes.fileKey() + " " + attributes.size() + " " + attributes.lastModifiedTime();
         } catch (IOException e) {
             return "not seen";
         }

@@ -1,0 +1,60 @@
+package io.etcdagent.daemon.etcd;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import io.etcdagent.daemon.testing.BreakableMembers;
+import io.etcdagent.daemon.testing.Stranger;
+import io.etcdagent.daemon.testing.TestConnections;
+import io.etcdagent.testkit.EtcdProcess;
+import io.etcdagent.testkit.LocalCluster;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.List;
+import java.util.Optional;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.ExtendWith;
+import org.junit.jupiter.api.io.TempDir;
+
+/** Uses real members of two clusters. */
+@ExtendWith(BreakableMembers.class)
+class ClusterMismatchIT {
+
+    private static final Duration TIMEOUT = Duration.ofSeconds(30);
+
+    @TempDir
+    Path directory;
+
+    @Test
+    void commit_addressReusedByAnotherCluster_skipsThatMember(LocalCluster cluster) throws Exception {
+        EtcdProcess replaced = cluster.followers().get(0);
+        EtcdProcess leader = cluster.leader();
+        Transaction write = Transaction.begin().put("/foreign/a", "1");
+        try (TestConnections connections = TestConnections.plain()) {
+            ClusterId clusterId = connections.to(replaced).status(TIMEOUT).clusterId();
+            EtcdFailover singleMember = failover(connections, clusterId, List.of(replaced));
+            singleMember.commit(Transaction.begin().put("/foreign/before", "1"), TIMEOUT);
+            replaced.stop();
+            try (Stranger otherCluster = Stranger.inPlaceOf(replaced, directory)) {
+                EtcdException e = assertThrows(EtcdException.class, () -> singleMember.commit(write, TIMEOUT));
+                assertEquals(EtcdException.Kind.REFUSED, e.kind());
+                assertEquals(
+                        replaced.clientUrl() + " is not asked: it belongs to cluster "
+                                + otherCluster.cluster().hex() + ", and this agent to cluster " + clusterId.hex(),
+                        e.getMessage());
+                failover(connections, clusterId, List.of(replaced, leader)).commit(write, TIMEOUT);
+                assertTrue(connections.to(leader).get("/foreign/a", TIMEOUT).isPresent());
+                assertEquals(List.of(), connections.to(replaced).list("/foreign/", TIMEOUT));
+            }
+        }
+    }
+
+    private static EtcdFailover failover(TestConnections connections, ClusterId clusterId, List<EtcdProcess> order) {
+        return new EtcdFailover(
+                () -> order.stream().<EtcdConnection>map(connections::to).toList(),
+                Duration.ofSeconds(10),
+                System::nanoTime,
+                () -> Optional.of(clusterId));
+    }
+}
