@@ -221,7 +221,8 @@ final class Agent implements AutoCloseable {
 
         // What the agents share in etcd, so that only one of them acts at a time.
         EtcdFailover cluster = etcd.throughOthers();
-        RestartLock lock = new RestartLock(cluster, config.keys(), time, RestartLock.LEASE_TTL, CALL, counters.lock());
+        RestartLock lock = new RestartLock(
+                cluster, config.keys(), time, RestartLock.LEASE_TTL, CALL, counters.lockListenerFactory());
         DisruptionRecord record = new DisruptionRecord(cluster, config.keys(), CALL);
         shared = new SharedState(cluster, config.keys(), CALL, config.healthInterval(), time);
         String since = time.now().truncatedTo(ChronoUnit.SECONDS).toString();
@@ -270,7 +271,7 @@ final class Agent implements AutoCloseable {
         MemberData memberData = new MemberData(dataDirectory(), directory, time);
         RestoredData restoredData =
                 new RestoredData(config.member(), config.backups().directory(), platform.etcdPrograms());
-        StorageLimits storage = new StorageLimits(this::quota, this::freeDiskSpace, diskSpace::reported);
+        StorageLimits storage = new StorageLimits(this::quota, this::freeDiskSpace, diskSpace::reportedFreeBytes);
         Procedures procedures = new Procedures(
                 dependencies,
                 List.of(
@@ -295,7 +296,7 @@ final class Agent implements AutoCloseable {
                 dependencies,
                 procedures,
                 new OperationHistory(directory.resolve("operations"), time),
-                counters::accepted);
+                counters::trackOperation);
         rollouts = new Rollouts(
                 new RolloutStore(cluster, shared, config.keys(), CALL),
                 registry,
@@ -349,8 +350,8 @@ final class Agent implements AutoCloseable {
                 backups);
         AgentApi api = new AgentApi(
                 healthApi,
-                new OperationsApi(operations, counters::refused, threads.askers),
-                new RolloutsApi(rollouts, counters::refused),
+                new OperationsApi(operations, counters::recordRefusals, threads.askers),
+                new RolloutsApi(rollouts, counters::recordRefusals),
                 new LockApi(
                         lock,
                         record,
@@ -362,7 +363,7 @@ final class Agent implements AutoCloseable {
                 new RollbackAcceptance(dependencies, otherClusters, rollbacks, rollouts::abortActive)::accept,
                 backups::view,
                 backups::begin,
-                metrics::page);
+                metrics::render);
         routes = new AgentRoutes(api).routes();
         tlsListener = config.remote().map(found -> new TlsListener(found, routes, threads.inspectors, time));
 
@@ -516,7 +517,7 @@ final class Agent implements AutoCloseable {
         watchdog.ifPresent(Watchdog::start);
         metricsListener = config.metricsPort()
                 .flatMap(address -> LoopbackListener.open(
-                        address, AgentRoutes.metrics(metrics::page), threads.eventLoop, threads.workers));
+                        address, AgentRoutes.metrics(metrics::render), threads.eventLoop, threads.workers));
         platform.initializeUnit(unit, journal, unitHistory);
         health.start(
                 (view, onDemand) -> onDemand ? rollbacks.recheck(view) : view,

@@ -112,7 +112,7 @@ class Platform {
 
     /** How long a thread of this agent may make no progress before it counts as stuck. */
     Duration stallLimit() {
-        return Watchdog.STALL_LIMIT;
+        return Watchdog.STALL_TIMEOUT;
     }
 
     /** Clocks, threads and waits. */

@@ -33,12 +33,12 @@ import org.snakeyaml.engine.v2.api.LoadSettings;
 /** Checks that the files for Prometheus and Grafana are valid, and use only metrics that the agent has. */
 class PrometheusFilesIT {
 
-    private static final Path SHIPPED = Path.of("src/packages/prometheus");
-    private static final Path RULES = SHIPPED.resolve("etcd-agent.rules.yml");
-    private static final Path DASHBOARD = SHIPPED.resolve("etcd-agent.dashboard.json");
+    private static final Path PACKAGE_DIRECTORY = Path.of("src/packages/prometheus");
+    private static final Path RULES = PACKAGE_DIRECTORY.resolve("etcd-agent.rules.yml");
+    private static final Path DASHBOARD = PACKAGE_DIRECTORY.resolve("etcd-agent.dashboard.json");
     private static final Path RULE_TESTS = Path.of("src/test/prometheus/etcd-agent.rules.test.yml");
 
-    private static final Pattern TEXT = Pattern.compile("\"(?:[^\"\\\\]|\\\\.)*\"");
+    private static final Pattern STRING_LITERAL = Pattern.compile("\"(?:[^\"\\\\]|\\\\.)*\"");
 
     /**
      * A metric, and in braces the labels in its selector. Names of metrics have at least three words. Names of labels
@@ -50,28 +50,28 @@ class PrometheusFilesIT {
     private static final Pattern MATCHED_LABEL = Pattern.compile("([a-z_]+)\\s*(?:=~|!~|!=|=)");
 
     /** The labels that Prometheus adds to everything that it scrapes. */
-    private static final Set<String> OF_PROMETHEUS = Set.of("job", "instance");
+    private static final Set<String> TARGET_LABELS = Set.of("job", "instance");
 
     @TempDir
     private Path directory = Path.of("");
 
     @Test
-    void promtoolFindsNothingWrongWithTheRulesAndTheSampleOfAConfiguration() throws Exception {
+    void rulesAndSampleConfig_passPromtoolCheck() throws Exception {
         promtool("check", "rules", "--lint-fatal", RULES.toString());
         promtool(
                 "check",
                 "config",
                 "--syntax-only",
-                SHIPPED.resolve("prometheus.yml").toString());
+                PACKAGE_DIRECTORY.resolve("prometheus.yml").toString());
     }
 
     @Test
-    void everyAlertFiresWhenItShouldAndStaysSilentWhenItShould() throws Exception {
+    void rules_passPromtoolTests() throws Exception {
         promtool("test", "rules", RULE_TESTS.toString());
     }
 
     @Test
-    void everyAlertIsTestedFiringAndSilent() throws Exception {
+    void ruleTests_coverFiringAndSilentCaseOfEveryAlert() throws Exception {
         Set<String> firing = new TreeSet<>();
         Set<String> silent = new TreeSet<>();
         for (Object test : list(map(read(RULE_TESTS)).get("tests"))) {
@@ -81,17 +81,17 @@ class PrometheusFilesIT {
                 (list(map(expected).get("exp_samples")).isEmpty() ? silent : firing).add(alert);
             }
         }
-        Set<String> all = alerts().stream()
+        Set<String> alertNames = alerts().stream()
                 .map(alert -> String.valueOf(alert.get("alert")))
                 .collect(Collectors.toCollection(TreeSet::new));
 
-        assertTrue(all.size() > 20, all::toString);
-        assertEquals(all, firing);
-        assertEquals(all, silent);
+        assertTrue(alertNames.size() > 20, alertNames::toString);
+        assertEquals(alertNames, firing);
+        assertEquals(alertNames, silent);
     }
 
     @Test
-    void everyAlertSaysWhatHappenedWhatItMeansAndWhatToRun() throws Exception {
+    void alerts_haveAnnotationsAndSeverity() throws Exception {
         for (Map<String, Object> alert : alerts()) {
             String name = String.valueOf(alert.get("alert"));
             Map<String, Object> annotations = map(alert.get("annotations"));
@@ -104,7 +104,7 @@ class PrometheusFilesIT {
     }
 
     @Test
-    void rulesUseOnlyMetricsOfTheAgent() throws Exception {
+    void rules_useOnlyExportedMetrics() throws Exception {
         List<String> expressions = alerts().stream()
                 .map(alert -> String.valueOf(alert.get("expr")))
                 .toList();
@@ -115,9 +115,9 @@ class PrometheusFilesIT {
     }
 
     @Test
-    void theDashboardUsesOnlyMetricsOfTheAgent() throws Exception {
+    void dashboard_usesOnlyExportedMetrics() throws Exception {
         List<String> expressions = new ArrayList<>();
-        collect(read(DASHBOARD), expressions);
+        collectExpressions(read(DASHBOARD), expressions);
         assertTrue(expressions.size() > 30, expressions::toString);
 
         Set<String> metrics = assertAllExported(expressions);
@@ -126,9 +126,9 @@ class PrometheusFilesIT {
     }
 
     @Test
-    void promtoolReadsEveryExpressionOfTheDashboard() throws Exception {
+    void dashboard_expressionsAreValidPromQl() throws Exception {
         List<String> expressions = new ArrayList<>();
-        collect(read(DASHBOARD), expressions);
+        collectExpressions(read(DASHBOARD), expressions);
         StringBuilder rules = new StringBuilder("groups:\n  - name: dashboard\n    rules:\n");
         int number = 0;
         for (String expression : expressions) {
@@ -143,38 +143,38 @@ class PrometheusFilesIT {
     }
 
     @Test
-    void noTwoPanelsOfTheDashboardLieOnEachOther() throws Exception {
-        Set<String> places = new HashSet<>();
+    void dashboard_panelsDoNotOverlap() throws Exception {
+        Set<String> occupiedCells = new HashSet<>();
         for (Object panel : list(map(read(DASHBOARD)).get("panels"))) {
-            Map<String, Object> place = map(map(panel).get("gridPos"));
-            int left = (Integer) place.getOrDefault("x", -1);
-            int top = (Integer) place.getOrDefault("y", -1);
-            for (int x = left; x < left + (Integer) place.getOrDefault("w", 0); x++) {
-                for (int y = top; y < top + (Integer) place.getOrDefault("h", 0); y++) {
+            Map<String, Object> position = map(map(panel).get("gridPos"));
+            int left = (Integer) position.getOrDefault("x", -1);
+            int top = (Integer) position.getOrDefault("y", -1);
+            for (int x = left; x < left + (Integer) position.getOrDefault("w", 0); x++) {
+                for (int y = top; y < top + (Integer) position.getOrDefault("h", 0); y++) {
                     assertTrue(
-                            x >= 0 && x < 24 && places.add(x + "," + y),
+                            x >= 0 && x < 24 && occupiedCells.add(x + "," + y),
                             () -> String.valueOf(map(panel).get("title")));
                 }
             }
         }
-        assertTrue(places.size() > 1000);
+        assertTrue(occupiedCells.size() > 1000);
     }
 
     /** All names on the metrics page with their labels, including those for the lines of histograms. */
     private static Map<String, Set<String>> exported() {
         Map<String, Set<String>> exported = new HashMap<>();
-        exported.put("up", OF_PROMETHEUS);
+        exported.put("up", TARGET_LABELS);
         for (Metric metric : Metric.ALL) {
             Set<String> labels = new TreeSet<>(metric.labels());
-            labels.addAll(OF_PROMETHEUS);
+            labels.addAll(TARGET_LABELS);
             if (Set.of("gauge", "counter").contains(metric.type())) {
                 exported.put(metric.name(), labels);
             } else {
                 exported.put(metric.name() + "_sum", labels);
                 exported.put(metric.name() + "_count", labels);
-                Set<String> withBound = new TreeSet<>(labels);
-                withBound.add("le");
-                exported.put(metric.name() + "_bucket", withBound);
+                Set<String> bucketLabels = new TreeSet<>(labels);
+                bucketLabels.add("le");
+                exported.put(metric.name() + "_bucket", bucketLabels);
             }
         }
         return exported;
@@ -182,16 +182,16 @@ class PrometheusFilesIT {
 
     private static Set<String> assertAllExported(Collection<String> expressions) {
         Map<String, Set<String>> exported = exported();
-        Set<String> asked = new TreeSet<>();
+        Set<String> referenced = new TreeSet<>();
         for (String expression : expressions) {
-            Matcher metric = METRIC.matcher(TEXT.matcher(expression).replaceAll("\"\""));
+            Matcher metric = METRIC.matcher(STRING_LITERAL.matcher(expression).replaceAll("\"\""));
             while (metric.find()) {
                 String name = metric.group(1);
-                asked.add(name);
+                referenced.add(name);
                 Set<String> labels = exported.getOrDefault(name, Set.of());
-                String wanted = Optional.ofNullable(metric.group(2)).orElse("");
+                String selector = Optional.ofNullable(metric.group(2)).orElse("");
                 MATCHED_LABEL
-                        .matcher(wanted)
+                        .matcher(selector)
                         .results()
                         .map(label -> label.group(1))
                         .forEach(label -> {
@@ -200,25 +200,25 @@ class PrometheusFilesIT {
                         });
             }
         }
-        Set<String> unknown = new TreeSet<>(asked);
+        Set<String> unknown = new TreeSet<>(referenced);
         unknown.removeAll(exported.keySet());
         assertEquals(Set.of(), unknown);
-        return asked;
+        return referenced;
     }
 
     /** The expressions of the panels, and the queries of the variables. */
-    private static void collect(Object node, List<String> into) {
+    private static void collectExpressions(Object node, List<String> expressions) {
         if (node instanceof Map<?, ?> fields) {
             fields.forEach((key, value) -> {
                 boolean query = key.equals("expr") || key.equals("query");
                 if (query && value instanceof String text && !text.equals("prometheus")) {
-                    into.add(text);
+                    expressions.add(text);
                 } else {
-                    collect(value, into);
+                    collectExpressions(value, expressions);
                 }
             });
         } else if (node instanceof List<?> items) {
-            items.forEach(item -> collect(item, into));
+            items.forEach(item -> collectExpressions(item, expressions));
         }
     }
 
@@ -247,9 +247,9 @@ class PrometheusFilesIT {
 
     /** Without promtool the test is skipped, but in CI it fails. */
     private static void promtool(String... arguments) {
-        boolean there = Stream.of(System.getenv("PATH").split(":", -1))
-                .anyMatch(place -> Files.isExecutable(Path.of(place, "promtool")));
-        assumeTrue(there || "true".equals(System.getenv("CI")), "there is no promtool; apt-get install prometheus");
+        boolean installed = Stream.of(System.getenv("PATH").split(":", -1))
+                .anyMatch(pathEntry -> Files.isExecutable(Path.of(pathEntry, "promtool")));
+        assumeTrue(installed || "true".equals(System.getenv("CI")), "there is no promtool; apt-get install prometheus");
         List<String> command = new ArrayList<>(List.of("promtool"));
         command.addAll(List.of(arguments));
         Commands.run(command);

@@ -75,7 +75,7 @@ public enum Check {
 
     private static final String OFF = "off";
 
-    private static final Map<String, Double> FACTORS =
+    private static final Map<String, Double> UNIT_MULTIPLIERS =
             Map.of("%", 1.0, "", 1.0, "ms", 0.001, "s", 1.0, "m", 60.0, "h", 3600.0, "d", 86_400.0);
 
     /** The unit of a check's value, and how an operator writes a threshold in that unit. */
@@ -84,11 +84,11 @@ public enum Check {
         SECONDS("a time such as 10ms, 1s, 5m, 2h or 7d", "(\\d{1,9}(?:\\.\\d{1,3})?)(ms|s|m|h|d)"),
         COUNT("a whole number", "(\\d{1,9})()");
 
-        private final String form;
+        private final String syntax;
         private final Pattern pattern;
 
-        Unit(String form, String pattern) {
-            this.form = form;
+        Unit(String syntax, String pattern) {
+            this.syntax = syntax;
             this.pattern = Pattern.compile(pattern);
         }
     }
@@ -96,20 +96,20 @@ public enum Check {
     private final Unit unit;
     private final String defaultThreshold;
     private final String help;
-    private final String reason;
+    private final String rationale;
 
-    Check(Unit unit, String defaultThreshold, String help, String reason) {
+    Check(Unit unit, String defaultThreshold, String help, String rationale) {
         this.unit = unit;
         this.defaultThreshold = defaultThreshold;
         this.help = help;
-        this.reason = reason;
+        this.rationale = rationale;
     }
 
     /** The thresholds of all checks that are turned on. A check without a threshold is turned off. */
-    public static Map<Check, Double> thresholds(Function<Check, OptionalDouble> ofEach) {
+    public static Map<Check, Double> thresholds(Function<Check, OptionalDouble> thresholdSource) {
         Map<Check, Double> thresholds = new EnumMap<>(Check.class);
         for (Check check : values()) {
-            ofEach.apply(check).ifPresent(value -> thresholds.put(check, value));
+            thresholdSource.apply(check).ifPresent(value -> thresholds.put(check, value));
         }
         return Collections.unmodifiableMap(thresholds);
     }
@@ -135,12 +135,12 @@ public enum Check {
     }
 
     /** Why the default is what it is. */
-    public String reason() {
-        return reason;
+    public String rationale() {
+        return rationale;
     }
 
     /** Whether an operator can set the threshold, or turn the check off. */
-    boolean adjustable() {
+    boolean isConfigurable() {
         return !help.isEmpty();
     }
 
@@ -148,15 +148,16 @@ public enum Check {
      * Reads a threshold as an operator writes it.
      *
      * @return in percent, in seconds or as a count; empty for {@code off}
-     * @throws IllegalArgumentException if the text does not have the {@link #form}
+     * @throws IllegalArgumentException if the text does not have the {@link #syntax}
      */
-    public OptionalDouble threshold(String text) {
+    public OptionalDouble parseThreshold(String text) {
         if (text.strip().equals(OFF)) {
             return OptionalDouble.empty();
         }
-        Matcher parts = unit.pattern.matcher(text.strip());
-        double value =
-                parts.matches() ? Double.parseDouble(parts.group(1)) * FACTORS.getOrDefault(parts.group(2), 1.0) : -1;
+        Matcher matcher = unit.pattern.matcher(text.strip());
+        double value = matcher.matches()
+                ? Double.parseDouble(matcher.group(1)) * UNIT_MULTIPLIERS.getOrDefault(matcher.group(2), 1.0)
+                : -1;
         if (value < 0 || (value == 0 && unit != Unit.COUNT) || (value > 100 && unit == Unit.PERCENT)) {
             throw new IllegalArgumentException(text);
         }
@@ -164,12 +165,12 @@ public enum Check {
     }
 
     /** What an operator may write as a threshold. */
-    public String form() {
-        return unit.form + ", or " + OFF;
+    public String syntax() {
+        return unit.syntax + ", or " + OFF;
     }
 
-    boolean beyond(double value, double threshold) {
-        boolean lessIsWorse = this == DISK_FREE || this == CERTIFICATE_EXPIRY;
-        return lessIsWorse ? value < threshold : value > threshold;
+    boolean isViolated(double value, double parseThreshold) {
+        boolean lowerIsWorse = this == DISK_FREE || this == CERTIFICATE_EXPIRY;
+        return lowerIsWorse ? value < parseThreshold : value > parseThreshold;
     }
 }

@@ -78,10 +78,10 @@ public final class DiskSpaceReports implements AutoCloseable {
 
     /** The space that etcd's user may still use beside the backend file; empty if that file is not found. */
     public static OptionalLong measure(Optional<Path> dataDirectory) {
-        Optional<File> backend = dataDirectory
+        Optional<File> databaseFile = dataDirectory
                 .map(directory -> directory.resolve("member/snap/db").toFile())
                 .filter(File::exists);
-        return backend.isPresent() ? OptionalLong.of(backend.get().getUsableSpace()) : OptionalLong.empty();
+        return databaseFile.isPresent() ? OptionalLong.of(databaseFile.get().getUsableSpace()) : OptionalLong.empty();
     }
 
     public void start() {
@@ -89,7 +89,7 @@ public final class DiskSpaceReports implements AutoCloseable {
     }
 
     /** The free space that a member's agent vouches for; empty if there is no report, or it cannot be read. */
-    public OptionalLong reported(MemberId member) {
+    public OptionalLong reportedFreeBytes(MemberId member) {
         try {
             return parse(etcd.get(keys.diskSpace(member), TIMEOUT));
         } catch (EtcdException e) {
@@ -121,15 +121,15 @@ public final class DiskSpaceReports implements AutoCloseable {
     void update() {
         ClusterView view = cluster.get();
         MemberStatus status = view.localId().flatMap(view::status).orElse(null);
-        LeaseId held = lease.get().orElse(null);
-        if (status == null || held == null) {
+        LeaseId leaseId = lease.get().orElse(null);
+        if (status == null || leaseId == null) {
             return;
         }
         String key = keys.diskSpace(status.memberId());
         OptionalLong free = freeBytes.get();
         try {
             Optional<KeyValue> entry = etcd.get(key, TIMEOUT);
-            OptionalLong reported = parse(entry.filter(found -> found.lease() == held.value()));
+            OptionalLong reported = parse(entry.filter(existing -> existing.lease() == leaseId.value()));
             if (free.isPresent()
                     && reported.isPresent()
                     && isAccurate(reported.getAsLong(), free.getAsLong(), status.defragmentSpaceBytes())) {
@@ -140,7 +140,7 @@ public final class DiskSpaceReports implements AutoCloseable {
             }
             if (free.isPresent() && view.alarms().isEmpty()) {
                 Report report = new Report(free.getAsLong() - free.getAsLong() / SLACK_DIVISOR);
-                etcd.commit(Transaction.begin().put(key, VersionedJson.write(report), held), TIMEOUT);
+                etcd.commit(Transaction.begin().put(key, VersionedJson.write(report), leaseId), TIMEOUT);
             }
         } catch (EtcdException e) {
             log.debug("Cannot report the free disk space: {}", e.getMessage());

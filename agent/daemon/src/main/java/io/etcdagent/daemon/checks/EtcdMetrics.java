@@ -34,7 +34,7 @@ public record EtcdMetrics(
         OptionalDouble proposalsPending,
         OptionalDouble proposalsFailed) {
 
-    private static final Duration WITHIN = Duration.ofSeconds(5);
+    private static final Duration REQUEST_TIMEOUT = Duration.ofSeconds(5);
 
     private static final String NUMBER = "-?\\d+(?:\\.\\d+)?(?:e[+-]\\d+)?";
 
@@ -54,16 +54,17 @@ public record EtcdMetrics(
         public record Bucket(double bound, long count) {}
 
         /** What was added since an earlier state of this histogram. */
-        Histogram since(Histogram before) {
+        Histogram since(Histogram previous) {
             return new Histogram(
                     buckets.stream()
-                            .map(bucket -> new Bucket(bucket.bound(), bucket.count() - before.upTo(bucket.bound())))
+                            .map(bucket ->
+                                    new Bucket(bucket.bound(), bucket.count() - previous.countUpTo(bucket.bound())))
                             .toList(),
-                    count - before.count,
-                    sum - before.sum);
+                    count - previous.count,
+                    sum - previous.sum);
         }
 
-        private long upTo(double bound) {
+        private long countUpTo(double bound) {
             return buckets.stream()
                     .filter(bucket -> bucket.bound() == bound)
                     .mapToLong(Bucket::count)
@@ -75,10 +76,10 @@ public record EtcdMetrics(
          * are taken to be evenly spread within a bucket, and those beyond the largest bound count as that bound.
          * Meaningless if there are no observations.
          *
-         * @param part between 0 and 1
+         * @param fraction between 0 and 1
          */
-        double quantile(double part) {
-            double rank = part * (double) count;
+        double quantile(double fraction) {
+            double rank = fraction * (double) count;
             double lowerBound = 0;
             long below = 0;
             for (Bucket bucket : buckets) {
@@ -98,17 +99,17 @@ public record EtcdMetrics(
      *
      * @throws IOException if none does; the message says why for each URL, in words for operators
      */
-    static EtcdMetrics read(EtcdHttp http, List<URI> places, long atNanos) throws IOException {
+    static EtcdMetrics read(EtcdHttp http, List<URI> urls, long atNanos) throws IOException {
         List<String> failures = new ArrayList<>();
-        for (URI place : places) {
+        for (URI url : urls) {
             try {
-                EtcdHttp.Response answer = http.get(place, "/metrics", WITHIN);
-                if (answer.status() != 200) {
-                    throw new IOException("the answer has status " + answer.status());
+                EtcdHttp.Response response = http.get(url, "/metrics", REQUEST_TIMEOUT);
+                if (response.status() != 200) {
+                    throw new IOException("the answer has status " + response.status());
                 }
-                return parse(answer.body(), atNanos);
+                return parse(response.body(), atNanos);
             } catch (IOException e) {
-                failures.add(place + "/metrics: " + e.getMessage());
+                failures.add(url + "/metrics: " + e.getMessage());
             }
         }
         throw new IOException(String.join("; ", failures));
@@ -130,11 +131,11 @@ public record EtcdMetrics(
     }
 
     private static Histogram histogram(Map<String, Double> samples, String name) throws IOException {
-        String beginning = name + "_bucket{le=\"";
+        String bucketPrefix = name + "_bucket{le=\"";
         List<Histogram.Bucket> buckets = new ArrayList<>();
         samples.forEach((sample, value) -> {
-            if (sample.startsWith(beginning)) {
-                String bound = sample.substring(beginning.length(), sample.indexOf('"', beginning.length()));
+            if (sample.startsWith(bucketPrefix)) {
+                String bound = sample.substring(bucketPrefix.length(), sample.indexOf('"', bucketPrefix.length()));
                 buckets.add(new Histogram.Bucket(Double.parseDouble(bound), value.longValue()));
             }
         });
@@ -153,7 +154,7 @@ public record EtcdMetrics(
     }
 
     /** Whether both pages are from the same process of etcd: its counters only grow. */
-    boolean continues(EtcdMetrics before) {
-        return walFsync.count() >= before.walFsync.count();
+    boolean isSameProcess(EtcdMetrics previous) {
+        return walFsync.count() >= previous.walFsync.count();
     }
 }

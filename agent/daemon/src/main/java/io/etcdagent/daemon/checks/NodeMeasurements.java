@@ -12,9 +12,9 @@ import java.util.OptionalLong;
 /**
  * The facts about this node at one moment that no answer of a member contains.
  *
- * @param etcd etcd's own metrics as they were read within the last hour, the newest last; empty if they could not be
+ * @param etcdMetrics etcd's own metrics as they were read within the last hour, the newest last; empty if they could not be
  *     read now
- * @param etcdFailure why the metrics could not be read, in words for operators
+ * @param etcdMetricsFailure why the metrics could not be read, in words for operators
  * @param quota the maximum size of etcd's backend file in bytes; negative if it is unlimited, empty if it is unknown
  * @param disks the file systems with etcd's data and log; empty if it is not known where these are
  * @param certificates the files with the certificates that etcd and this agent present and trust
@@ -22,17 +22,17 @@ import java.util.OptionalLong;
  * @param atNanos when the node was measured, by a monotonic clock
  */
 public record NodeMeasurements(
-        List<EtcdMetrics> etcd,
-        Optional<String> etcdFailure,
+        List<EtcdMetrics> etcdMetrics,
+        Optional<String> etcdMetricsFailure,
         OptionalLong quota,
         List<DiskSpace> disks,
         List<CertificateFile> certificates,
-        Optional<ProcessFacts> process,
+        Optional<ProcessStats> process,
         long atNanos) {
 
     /** The newest of etcd's metrics; empty if they could not be read. */
-    public Optional<EtcdMetrics> etcdNow() {
-        return etcd.isEmpty() ? Optional.empty() : Optional.of(etcd.get(etcd.size() - 1));
+    public Optional<EtcdMetrics> latestEtcdMetrics() {
+        return etcdMetrics.isEmpty() ? Optional.empty() : Optional.of(etcdMetrics.get(etcdMetrics.size() - 1));
     }
 
     /**

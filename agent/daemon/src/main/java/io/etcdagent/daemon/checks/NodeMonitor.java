@@ -35,7 +35,7 @@ public final class NodeMonitor implements AutoCloseable {
     public static final Duration INTERVAL = Duration.ofMinutes(1);
 
     /** How long etcd's metrics are remembered, to show what has changed. */
-    static final Duration REMEMBERED = Duration.ofHours(1);
+    static final Duration METRICS_RETENTION = Duration.ofHours(1);
 
     private final Sources sources;
     private final EtcdHttp http;
@@ -49,7 +49,7 @@ public final class NodeMonitor implements AutoCloseable {
     /** The metrics of one run of etcd, the newest last. Used only by the measuring thread. */
     private final List<EtcdMetrics> metrics = new ArrayList<>();
 
-    private final long beganNanos;
+    private final long startNanos;
     private volatile Optional<NodeMeasurements> latest = Optional.empty();
 
     /**
@@ -72,18 +72,24 @@ public final class NodeMonitor implements AutoCloseable {
         public static Sources of(
                 URI endpoint, Optional<LocalMember> member, Optional<TlsFiles> client, List<Path> listener) {
             return new Sources(
-                    Stream.concat(member.stream().flatMap(known -> known.metricsUrls().stream()), Stream.of(endpoint))
+                    Stream.concat(
+                                    member.stream().flatMap(localMember -> localMember.metricsUrls().stream()),
+                                    Stream.of(endpoint))
                             .distinct()
                             // A URL without TLS comes first, because it needs no handshake.
                             .sorted(Comparator.comparing(url -> !"http".equals(url.getScheme())))
                             .toList(),
                     member.map(LocalMember::quotaBytes).orElse(OptionalLong.empty()),
                     member.stream()
-                            .flatMap(known -> Stream.concat(
-                                    Stream.of(known.settings().dataDirectory().value()), known.walDirectory().stream()))
+                            .flatMap(localMember -> Stream.concat(
+                                    Stream.of(localMember
+                                            .settings()
+                                            .dataDirectory()
+                                            .value()),
+                                    localMember.walDirectory().stream()))
                             .toList(),
                     Stream.of(
-                                    member.stream().flatMap(known -> known.certificateFiles().stream()),
+                                    member.stream().flatMap(localMember -> localMember.certificateFiles().stream()),
                                     client.stream().map(TlsFiles::ca),
                                     client.flatMap(TlsFiles::cert).stream(),
                                     listener.stream())
@@ -115,8 +121,8 @@ public final class NodeMonitor implements AutoCloseable {
         this.thresholds = thresholds;
         this.interval = interval;
         this.time = time;
-        this.loop = new Loop("measure", this::measureAgain, time);
-        this.beganNanos = time.nanos();
+        this.loop = new Loop("measure", this::poll, time);
+        this.startNanos = time.nanos();
     }
 
     public void start() {
@@ -131,7 +137,7 @@ public final class NodeMonitor implements AutoCloseable {
     /** How long ago the last measurement was; before the first one, how long this agent has been running. */
     public Duration age() {
         return Duration.ofNanos(
-                time.nanos() - latest.map(NodeMeasurements::atNanos).orElse(beganNanos));
+                time.nanos() - latest.map(NodeMeasurements::atNanos).orElse(startNanos));
     }
 
     /** The quota of the etcd that is running now, which an operator may just have raised. Asks etcd. */
@@ -151,7 +157,7 @@ public final class NodeMonitor implements AutoCloseable {
     }
 
     /** The second measurement follows soon after the first, which does not know the unit's process yet. So does the next one after a critical result, which degrades the node until it is refuted. */
-    private Duration measureAgain() {
+    private Duration poll() {
         boolean first = latest.isEmpty();
         measure();
         boolean critical = checks().stream().anyMatch(check -> check.state() == CheckState.CRITICAL);
@@ -163,10 +169,11 @@ public final class NodeMonitor implements AutoCloseable {
         Optional<String> failure = Optional.empty();
         OptionalDouble quota = OptionalDouble.empty();
         try {
-            EtcdMetrics now = EtcdMetrics.read(http, sources.metrics(), time.nanos());
-            metrics.removeIf(old -> !now.continues(old) || now.atNanos() - old.atNanos() > REMEMBERED.toNanos());
-            metrics.add(now);
-            quota = now.quota();
+            EtcdMetrics sample = EtcdMetrics.read(http, sources.metrics(), time.nanos());
+            metrics.removeIf(previous -> !sample.isSameProcess(previous)
+                    || sample.atNanos() - previous.atNanos() > METRICS_RETENTION.toNanos());
+            metrics.add(sample);
+            quota = sample.quota();
         } catch (IOException e) {
             failure = Optional.of("etcd's metrics cannot be read: " + e.getMessage());
         }
@@ -176,7 +183,7 @@ public final class NodeMonitor implements AutoCloseable {
                 quota.isPresent() ? OptionalLong.of((long) quota.getAsDouble()) : sources.quota(),
                 sources.directories().stream().map(DiskSpace::of).toList(),
                 sources.certificates().stream().map(CertificateFile::read).toList(),
-                ProcessFacts.read(etcdPid.getAsLong()),
+                ProcessStats.read(etcdPid.getAsLong()),
                 time.nanos()));
     }
 

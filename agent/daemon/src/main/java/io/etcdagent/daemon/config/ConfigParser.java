@@ -166,8 +166,8 @@ final class ConfigParser {
         return Arrays.stream(Setting.values())
                 .filter(setting -> setting.name().equals("WARN_" + check.name()))
                 .findFirst()
-                .map(setting -> parse(setting, check::threshold, check.form(), OptionalDouble.empty()))
-                .orElseGet(() -> check.threshold(check.defaultThreshold()));
+                .map(setting -> parse(setting, check::parseThreshold, check.syntax(), OptionalDouble.empty()))
+                .orElseGet(() -> check.parseThreshold(check.defaultThreshold()));
     }
 
     private Backups.Settings backups() {

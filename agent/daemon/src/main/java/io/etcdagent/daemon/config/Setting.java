@@ -70,7 +70,7 @@ public enum Setting {
 
     /** The threshold of a health check. */
     Setting(Check check) {
-        this(check.defaultThreshold(), check.help() + "; off for never. " + check.reason());
+        this(check.defaultThreshold(), check.help() + "; off for never. " + check.rationale());
     }
 
     /** The environment variable. */

@@ -5,7 +5,7 @@ import io.etcdagent.daemon.checks.EtcdMetrics;
 import io.etcdagent.daemon.checks.NodeMeasurements;
 import io.etcdagent.daemon.checks.NodeMeasurements.DiskSpace;
 import io.etcdagent.daemon.checks.NodeMonitor;
-import io.etcdagent.daemon.checks.ProcessFacts;
+import io.etcdagent.daemon.checks.ProcessStats;
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.HealthMonitor;
 import io.etcdagent.daemon.cluster.HealthObservation;
@@ -59,7 +59,7 @@ public final class AgentMetrics {
     private final Supplier<HealthReport> report;
     private final NodeMonitor node;
     private final RollbackDetector rollbacks;
-    private final SharedState shared;
+    private final SharedState sharedState;
     private final Operations operations;
     private final Rollouts rollouts;
     private final Backups backups;
@@ -77,7 +77,7 @@ public final class AgentMetrics {
             Supplier<HealthReport> report,
             NodeMonitor node,
             RollbackDetector rollbacks,
-            SharedState shared,
+            SharedState sharedState,
             Operations operations,
             Rollouts rollouts,
             Backups backups) {
@@ -87,37 +87,37 @@ public final class AgentMetrics {
         this.report = report;
         this.node = node;
         this.rollbacks = rollbacks;
-        this.shared = shared;
+        this.sharedState = sharedState;
         this.operations = operations;
         this.rollouts = rollouts;
         this.backups = backups;
     }
 
     /** The page in Prometheus' text format, version 0.0.4. */
-    public String page() {
+    public String render() {
         PrometheusText page = new PrometheusText();
         page.put("etcd_agent_build_info", 1, version);
-        HealthObservation seen = health.latest();
-        page.put("etcd_agent_health_age_seconds", health.age(seen));
+        HealthObservation observation = health.latest();
+        page.put("etcd_agent_health_age_seconds", health.age(observation));
         if (health.hasChecked()) {
-            health(page, seen, report.get());
+            writeHealth(page, observation, report.get());
         } else {
             page.put("etcd_agent_health_stale", true);
         }
-        seen.cluster().members().ifPresent(list -> highWater(page, list, rollbacks.marks()));
+        observation.cluster().members().ifPresent(list -> writeHighWaterMarks(page, list, rollbacks.marks()));
         page.put("etcd_agent_measurement_age_seconds", node.age());
-        node.latest().ifPresent(measured -> measurements(page, measured));
+        node.latest().ifPresent(measurements -> writeMeasurements(page, measurements));
         counters.writeTo(page);
-        disruption(page, shared.disruption());
-        operations(page, operations.current().map(OperationView::kind), operations.pendingWork());
-        rollouts.latest().ifPresent(newest -> rollout(page, newest));
+        writeDisruption(page, sharedState.disruption());
+        writeOperations(page, operations.current().map(OperationView::kind), operations.pendingWork());
+        rollouts.latest().ifPresent(latest -> writeRollout(page, latest));
         page.put("etcd_agent_rollout_unsupported", rollouts.notUnderstood().isPresent());
-        backups.watched().ifPresent(now -> backups(page, now));
-        process(page);
+        backups.watched().ifPresent(status -> writeBackups(page, status));
+        writeProcessMetrics(page);
         return page.text();
     }
 
-    static void health(PrometheusText page, HealthObservation seen, HealthReport report) {
+    static void writeHealth(PrometheusText page, HealthObservation observation, HealthReport report) {
         page.put("etcd_agent_health_stale", report.node().stale());
         for (Verdict verdict : Verdict.values()) {
             page.put("etcd_agent_cluster_verdict", report.cluster().verdict() == verdict, verdict.wireName());
@@ -125,8 +125,8 @@ public final class AgentMetrics {
         }
         for (MemberHealth member : report.members()) {
             for (MemberVerdict verdict : MemberVerdict.values()) {
-                boolean so = member.verdict() == verdict;
-                page.put("etcd_agent_member_verdict", so, member.name(), member.id(), verdict.wireName());
+                boolean current = member.verdict() == verdict;
+                page.put("etcd_agent_member_verdict", current, member.name(), member.id(), verdict.wireName());
             }
         }
         for (CheckView check : report.checks()) {
@@ -134,28 +134,31 @@ public final class AgentMetrics {
                 page.put("etcd_agent_check_state", check.state() == state, check.id(), state.wireName());
             }
         }
-        page.put("etcd_agent_unit_active", seen.unit().map(UnitState::isActive).orElse(false));
-        ClusterView cluster = seen.cluster();
-        cluster.members().ifPresent(list -> members(page, list, cluster));
+        page.put(
+                "etcd_agent_unit_active",
+                observation.unit().map(UnitState::isActive).orElse(false));
+        ClusterView cluster = observation.cluster();
+        cluster.members().ifPresent(list -> writeMembers(page, list, cluster));
         for (Alarm alarm : cluster.alarms()) {
             String id = alarm.member().hex();
-            page.put("etcd_agent_alarm", 1, name(cluster, alarm.member()), id, alarm.kind());
+            page.put("etcd_agent_alarm", 1, memberName(cluster, alarm.member()), id, alarm.kind());
         }
         page.put("etcd_agent_alarms_read_success", cluster.alarmsFailure().isEmpty());
     }
 
     /** Only the members on the last member list: a member that has left the cluster is no longer reported. */
-    private static void members(PrometheusText page, MemberList list, ClusterView cluster) {
+    private static void writeMembers(PrometheusText page, MemberList list, ClusterView cluster) {
         String clusterId = list.clusterId().hex();
         cluster.localId()
-                .ifPresent(local -> page.put("etcd_agent_node_info", 1, clusterId, name(cluster, local), local.hex()));
+                .ifPresent(local ->
+                        page.put("etcd_agent_node_info", 1, clusterId, memberName(cluster, local), local.hex()));
         int voters = list.voters().size();
         page.put("etcd_agent_cluster_members", voters, "voter");
         page.put("etcd_agent_cluster_members", list.members().size() - voters, "learner");
         page.put("etcd_agent_cluster_quorum_members", list.quorum());
         page.put("etcd_agent_member_list_age_seconds", cluster.listAge());
-        Map<Member, MemberStatus> answers = cluster.statusByMember();
-        double committed = answers.values().stream()
+        Map<Member, MemberStatus> statuses = cluster.statusByMember();
+        double commitIndex = statuses.values().stream()
                 .mapToDouble(status -> unsigned(status.raftIndex()))
                 .max()
                 .orElse(0);
@@ -164,11 +167,13 @@ public final class AgentMetrics {
             String id = member.id().hex();
             page.put("etcd_agent_member_is_learner", member.learner(), name, id);
             page.put("etcd_agent_member_rolled_back", cluster.rolledBack().containsKey(member.id()), name, id);
-            Optional.ofNullable(answers.get(member)).ifPresent(status -> status(page, status, committed, name, id));
+            Optional.ofNullable(statuses.get(member))
+                    .ifPresent(status -> writeMemberStatus(page, status, commitIndex, name, id));
         }
     }
 
-    private static void status(PrometheusText page, MemberStatus status, double committed, String name, String id) {
+    private static void writeMemberStatus(
+            PrometheusText page, MemberStatus status, double commitIndex, String name, String id) {
         page.put("etcd_agent_member_info", 1, name, id, status.version());
         page.put("etcd_agent_member_is_leader", status.isLeader(), name, id);
         page.put("etcd_agent_member_raft_term", unsigned(status.raftTerm()), name, id);
@@ -179,12 +184,14 @@ public final class AgentMetrics {
         if (status.raftAppliedIndex() != 0) {
             double applied = unsigned(status.raftAppliedIndex());
             page.put("etcd_agent_member_raft_applied_index", applied, name, id);
-            page.put("etcd_agent_member_raft_lag_entries", Math.max(0, committed - applied), name, id);
+            page.put("etcd_agent_member_raft_lag_entries", Math.max(0, commitIndex - applied), name, id);
         }
     }
 
-    private static String name(ClusterView cluster, MemberId member) {
-        return cluster.observation(member).map(seen -> seen.member().name()).orElse("");
+    private static String memberName(ClusterView cluster, MemberId member) {
+        return cluster.observation(member)
+                .map(observation -> observation.member().name())
+                .orElse("");
     }
 
     /** etcd's numbers are unsigned. */
@@ -192,7 +199,7 @@ public final class AgentMetrics {
         return bits >= 0 ? (double) bits : (bits >>> 1) * 2.0;
     }
 
-    static void highWater(PrometheusText page, MemberList list, Map<MemberId, Mark> marks) {
+    static void writeHighWaterMarks(PrometheusText page, MemberList list, Map<MemberId, Mark> marks) {
         for (Member member : list.members()) {
             Mark mark = marks.get(member.id());
             if (mark != null) {
@@ -203,31 +210,31 @@ public final class AgentMetrics {
         }
     }
 
-    static void measurements(PrometheusText page, NodeMeasurements measured) {
-        page.put("etcd_agent_etcd_metrics_up", measured.etcdNow().isPresent());
-        measured.etcdNow().ifPresent(metrics -> etcd(page, metrics));
+    static void writeMeasurements(PrometheusText page, NodeMeasurements measurements) {
+        page.put("etcd_agent_etcd_metrics_up", measurements.latestEtcdMetrics().isPresent());
+        measurements.latestEtcdMetrics().ifPresent(metrics -> writeEtcdMetrics(page, metrics));
         // Negative if there is no quota.
-        measured.quota().stream()
+        measurements.quota().stream()
                 .filter(bytes -> bytes > 0)
                 .forEach(bytes -> page.put("etcd_agent_quota_bytes", bytes));
-        for (DiskSpace disk : measured.disks()) {
+        for (DiskSpace disk : measurements.disks()) {
             if (disk.failure().isEmpty()) {
                 String path = disk.directory().toString();
                 page.put("etcd_agent_disk_free_bytes", disk.free(), path);
                 page.put("etcd_agent_disk_size_bytes", disk.total(), path);
             }
         }
-        for (CertificateFile file : measured.certificates()) {
+        for (CertificateFile file : measurements.certificates()) {
             String path = file.file().toString();
             file.first()
-                    .ifPresent(shown -> page.put(
+                    .ifPresent(certificate -> page.put(
                             "etcd_agent_certificate_expiry_timestamp_seconds",
-                            shown.notAfter().getEpochSecond(),
+                            certificate.notAfter().getEpochSecond(),
                             path));
         }
     }
 
-    private static void etcd(PrometheusText page, EtcdMetrics metrics) {
+    private static void writeEtcdMetrics(PrometheusText page, EtcdMetrics metrics) {
         page.put("etcd_agent_etcd_wal_fsync_duration_seconds", metrics.walFsync());
         page.put("etcd_agent_etcd_backend_commit_duration_seconds", metrics.backendCommit());
         page.put("etcd_agent_etcd_leader_changes_seen_total", metrics.leaderChanges());
@@ -236,7 +243,7 @@ public final class AgentMetrics {
         metrics.slowApplies().ifPresent(entries -> page.put("etcd_agent_etcd_slow_applies_total", entries));
     }
 
-    static void disruption(PrometheusText page, CachedDisruption latest) {
+    static void writeDisruption(PrometheusText page, CachedDisruption latest) {
         page.put("etcd_agent_disruption_read_age_seconds", latest.age());
         if (latest.state() instanceof CachedDisruption.State.Present present) {
             Disruption record = present.stored().disruption();
@@ -254,50 +261,50 @@ public final class AgentMetrics {
         }
     }
 
-    static void operations(PrometheusText page, Optional<OperationKind> running, PendingWork left) {
+    static void writeOperations(PrometheusText page, Optional<OperationKind> running, PendingWork pending) {
         for (OperationKind kind : OperationKind.values()) {
             page.put("etcd_agent_operation_running", running.equals(Optional.of(kind)), kind.wireName());
         }
-        page.put("etcd_agent_pending_work", left instanceof PendingWork.Cleanup, "cleanup");
-        page.put("etcd_agent_pending_work", left instanceof PendingWork.MemberUnhealthy, "unhealthy");
-        page.put("etcd_agent_pending_work", left instanceof PendingWork.Maintenance, "maintenance");
+        page.put("etcd_agent_pending_work", pending instanceof PendingWork.Cleanup, "cleanup");
+        page.put("etcd_agent_pending_work", pending instanceof PendingWork.MemberUnhealthy, "unhealthy");
+        page.put("etcd_agent_pending_work", pending instanceof PendingWork.Maintenance, "maintenance");
     }
 
-    static void rollout(PrometheusText page, RolloutView newest) {
+    static void writeRollout(PrometheusText page, RolloutView latest) {
         for (RolloutState state : RolloutState.values()) {
             // A planned rollout is not in etcd.
             if (state != RolloutState.PLANNED) {
-                page.put("etcd_agent_rollout_state", newest.state() == state, state.wireName());
+                page.put("etcd_agent_rollout_state", latest.state() == state, state.wireName());
             }
         }
         for (RolloutMemberState state : RolloutMemberState.values()) {
-            page.put("etcd_agent_rollout_members", newest.membersInState(state).size(), state.wireName());
+            page.put("etcd_agent_rollout_members", latest.membersInState(state).size(), state.wireName());
         }
     }
 
-    static void backups(PrometheusText page, Backups.Watched now) {
-        page.put("etcd_agent_backup_interval_seconds", now.interval());
-        page.put("etcd_agent_backup_age_seconds", now.age());
-        page.put("etcd_agent_backup_failing", now.failing());
+    static void writeBackups(PrometheusText page, Backups.Watched status) {
+        page.put("etcd_agent_backup_interval_seconds", status.interval());
+        page.put("etcd_agent_backup_age_seconds", status.age());
+        page.put("etcd_agent_backup_failing", status.failing());
     }
 
     /** The metrics of this process from the kernel (proc(5)), with the names that Prometheus' own clients use. */
-    static void process(PrometheusText page) {
+    static void writeProcessMetrics(PrometheusText page) {
         ProcessHandle self = ProcessHandle.current();
-        self.info().totalCpuDuration().ifPresent(used -> page.put("process_cpu_seconds_total", used));
+        self.info().totalCpuDuration().ifPresent(cpuTime -> page.put("process_cpu_seconds_total", cpuTime));
         self.info()
                 .startInstant()
                 .ifPresent(start -> page.put("process_start_time_seconds", start.toEpochMilli() / 1e3));
-        ProcessFacts.read(self.pid()).ifPresent(facts -> {
-            page.put("process_max_fds", facts.mostOpenFiles());
-            page.put("process_open_fds", facts.openFiles());
+        ProcessStats.read(self.pid()).ifPresent(stats -> {
+            page.put("process_max_fds", stats.maxOpenFiles());
+            page.put("process_open_fds", stats.openFiles());
         });
         try {
             for (String line : Files.readAllLines(Path.of("/proc/self/status"), StandardCharsets.ISO_8859_1)) {
-                String[] words = line.split("\\s+", -1);
-                switch (words[0]) {
-                    case "VmRSS:" -> page.put("process_resident_memory_bytes", Long.parseLong(words[1]) * KIB);
-                    case "VmSize:" -> page.put("process_virtual_memory_bytes", Long.parseLong(words[1]) * KIB);
+                String[] fields = line.split("\\s+", -1);
+                switch (fields[0]) {
+                    case "VmRSS:" -> page.put("process_resident_memory_bytes", Long.parseLong(fields[1]) * KIB);
+                    case "VmSize:" -> page.put("process_virtual_memory_bytes", Long.parseLong(fields[1]) * KIB);
                     default -> {}
                 }
             }

@@ -62,7 +62,7 @@ public final class EventCounters {
     private final Map<List<String>, Histogram> phases = new LinkedHashMap<>();
 
     /** The claims that are waiting for the restart lock or holding it. */
-    private final Set<Claim> claims = new HashSet<>();
+    private final Set<ClaimTimer> claims = new HashSet<>();
 
     /**
      * Starts all counters at 0.
@@ -74,7 +74,7 @@ public final class EventCounters {
         for (OperationKind kind : OperationKind.values()) {
             for (OperationState state : OperationState.values()) {
                 if (state != OperationState.RUNNING) {
-                    count(0, OPERATIONS, kind.wireName(), state.wireName());
+                    increment(0, OPERATIONS, kind.wireName(), state.wireName());
                 }
             }
         }
@@ -87,37 +87,37 @@ public final class EventCounters {
                         Gate.ids(NospaceGates.GATES),
                         RolloutPlanner.gateIds())
                 .flatMap(Set::stream)
-                .forEach(gate -> count(0, REFUSALS, gate.wireName()));
+                .forEach(gate -> increment(0, REFUSALS, gate.wireName()));
     }
 
-    private synchronized void count(long more, String metric, String... labels) {
-        counts.computeIfAbsent(metric, unseen -> new LinkedHashMap<>()).merge(List.of(labels), more, Long::sum);
+    private synchronized void increment(long delta, String metric, String... labels) {
+        counts.computeIfAbsent(metric, name -> new LinkedHashMap<>()).merge(List.of(labels), delta, Long::sum);
     }
 
-    private synchronized void time(OperationKind kind, Phase phase, long millis) {
+    private synchronized void recordPhase(OperationKind kind, Phase phase, long millis) {
         double seconds = millis / 1e3;
-        phases.compute(List.of(kind.wireName(), phase.wireName()), (same, known) -> {
-            Histogram before = known == null ? EMPTY : known;
+        phases.compute(List.of(kind.wireName(), phase.wireName()), (labels, existing) -> {
+            Histogram previous = existing == null ? EMPTY : existing;
             return new Histogram(
-                    before.buckets().stream()
+                    previous.buckets().stream()
                             .map(bucket ->
                                     new Bucket(bucket.bound(), bucket.count() + (seconds <= bucket.bound() ? 1 : 0)))
                             .toList(),
-                    before.count() + 1,
-                    before.sum() + seconds);
+                    previous.count() + 1,
+                    previous.sum() + seconds);
         });
     }
 
     /** Reports that gates refused a request. */
-    public void refused(List<GateView> closed) {
-        closed.forEach(gate -> count(1, REFUSALS, gate.name()));
+    public void recordRefusals(List<GateView> failedGates) {
+        failedGates.forEach(gate -> increment(1, REFUSALS, gate.name()));
     }
 
     /**
      * Reports that a request became an operation. The consumer must receive every event of that operation, from the
      * first to the last.
      */
-    public Consumer<OperationEvent> accepted(OperationKind kind) {
+    public Consumer<OperationEvent> trackOperation(OperationKind kind) {
         return new OperationCounter(kind);
     }
 
@@ -126,7 +126,7 @@ public final class EventCounters {
 
         private final OperationKind kind;
         private Phase phase = Phase.QUEUE;
-        private long begunMillis;
+        private long phaseStartMillis;
 
         OperationCounter(OperationKind kind) {
             this.kind = kind;
@@ -134,49 +134,49 @@ public final class EventCounters {
 
         @Override
         public void accept(OperationEvent event) {
-            OperationView now = event.operation();
-            boolean over = now.state() != OperationState.RUNNING;
-            if (over || now.phase() != phase) {
-                time(kind, phase, event.elapsedMillis() - begunMillis);
-                phase = now.phase();
-                begunMillis = event.elapsedMillis();
+            OperationView operation = event.operation();
+            boolean finished = operation.state() != OperationState.RUNNING;
+            if (finished || operation.phase() != phase) {
+                recordPhase(kind, phase, event.elapsedMillis() - phaseStartMillis);
+                phase = operation.phase();
+                phaseStartMillis = event.elapsedMillis();
             }
-            if (over) {
-                count(1, OPERATIONS, kind.wireName(), now.state().wireName());
+            if (finished) {
+                increment(1, OPERATIONS, kind.wireName(), operation.state().wireName());
             }
-            if (now.state() == OperationState.REFUSED) {
-                refused(now.gates());
+            if (operation.state() == OperationState.REFUSED) {
+                recordRefusals(operation.gates());
             }
         }
     }
 
     /** Creates a listener for each claim to the restart lock. */
-    public Supplier<RestartLock.Listener> lock() {
-        return Claim::new;
+    public Supplier<RestartLock.Listener> lockListenerFactory() {
+        return ClaimTimer::new;
     }
 
     /** One claim to the restart lock. */
-    private final class Claim implements RestartLock.Listener {
+    private final class ClaimTimer implements RestartLock.Listener {
 
         /** The metric that shows how long the claim has been in its state. */
         private String metric = "";
 
-        private long since;
+        private long startNanos;
 
         @Override
         public void onWaiting() {
-            begin(LOCK_WAITING);
+            startTiming(LOCK_WAITING);
         }
 
         @Override
         public void onAcquired() {
-            begin(LOCK_HELD);
+            startTiming(LOCK_HELD);
         }
 
-        private void begin(String state) {
+        private void startTiming(String newMetric) {
             synchronized (EventCounters.this) {
-                metric = state;
-                since = nanoClock.getAsLong();
+                metric = newMetric;
+                startNanos = nanoClock.getAsLong();
                 claims.add(this);
             }
         }
@@ -192,15 +192,15 @@ public final class EventCounters {
     synchronized void writeTo(PrometheusText page) {
         counts.forEach((metric, series) ->
                 series.forEach((labels, count) -> page.put(metric, count, labels.toArray(String[]::new))));
-        phases.forEach((labels, spread) -> page.put(PHASES, spread, labels.toArray(String[]::new)));
-        page.put(LOCK_WAITING, longest(LOCK_WAITING));
-        page.put(LOCK_HELD, longest(LOCK_HELD));
+        phases.forEach((labels, histogram) -> page.put(PHASES, histogram, labels.toArray(String[]::new)));
+        page.put(LOCK_WAITING, maxDuration(LOCK_WAITING));
+        page.put(LOCK_HELD, maxDuration(LOCK_HELD));
     }
 
-    private Duration longest(String metric) {
+    private Duration maxDuration(String metric) {
         return claims.stream()
                 .filter(claim -> claim.metric.equals(metric))
-                .map(claim -> Duration.ofNanos(nanoClock.getAsLong() - claim.since))
+                .map(claim -> Duration.ofNanos(nanoClock.getAsLong() - claim.startNanos))
                 .max(Duration::compareTo)
                 .orElse(Duration.ZERO);
     }

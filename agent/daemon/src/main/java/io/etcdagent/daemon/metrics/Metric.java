@@ -14,7 +14,7 @@ import java.util.regex.Pattern;
 public record Metric(String type, String name, List<String> labels, String help) {
 
     /** Every metric that the agent's page can have, in the order of the page. The man page is made from this table. */
-    public static final List<Metric> ALL = read("""
+    public static final List<Metric> ALL = parse("""
             gauge etcd_agent_build_info{version}
                 Version of the agent. Always 1.
             gauge etcd_agent_node_info{cluster_id, member, member_id}
@@ -144,7 +144,7 @@ public record Metric(String type, String name, List<String> labels, String help)
                 Maximum number of open file descriptors of the agent.
             """);
 
-    private static List<Metric> read(String table) {
+    private static List<Metric> parse(String table) {
         return Pattern.compile("(\\w+) (\\w+)(?:[{](.+)[}])?\n((?: +.+\n)+)")
                 .matcher(table)
                 .results()

@@ -19,10 +19,10 @@ import java.util.stream.Collectors;
 final class PrometheusText {
 
     /** Several times what a cluster of nine members needs. */
-    static final int MOST_SERIES = 512;
+    static final int MAX_SERIES = 512;
 
     /** In UTF-16 units; enough for any path or URL that an operator would read. */
-    static final int LONGEST_LABEL = 256;
+    static final int MAX_LABEL_LENGTH = 256;
 
     private static final Map<String, Metric> METRICS =
             Metric.ALL.stream().collect(Collectors.toUnmodifiableMap(Metric::name, Function.identity()));
@@ -50,22 +50,22 @@ final class PrometheusText {
         put(name, value.toNanos() / 1e9, labels);
     }
 
-    void put(String name, Histogram spread, String... labels) {
+    void put(String name, Histogram histogram, String... labels) {
         String labelList = labelList(name, labels);
-        String bucket = (labelList.isEmpty() ? "" : labelList + ",") + "le=\"";
+        String bucketPrefix = (labelList.isEmpty() ? "" : labelList + ",") + "le=\"";
         StringBuilder text = new StringBuilder();
-        for (Histogram.Bucket each : spread.buckets()) {
-            text.append(line(name + "_bucket", bucket + format(each.bound()) + '"', each.count()));
+        for (Histogram.Bucket bucket : histogram.buckets()) {
+            text.append(line(name + "_bucket", bucketPrefix + format(bucket.bound()) + '"', bucket.count()));
         }
-        text.append(line(name + "_bucket", bucket + "+Inf\"", spread.count()));
-        text.append(line(name + "_sum", labelList, spread.sum()));
-        text.append(line(name + "_count", labelList, spread.count()));
+        text.append(line(name + "_bucket", bucketPrefix + "+Inf\"", histogram.count()));
+        text.append(line(name + "_sum", labelList, histogram.sum()));
+        text.append(line(name + "_count", labelList, histogram.count()));
         add(name, labelList, text.toString());
     }
 
     private void add(String name, String labelList, String text) {
-        Map<String, String> series = lines.computeIfAbsent(name, unseen -> new LinkedHashMap<>());
-        if (series.size() < MOST_SERIES) {
+        Map<String, String> series = lines.computeIfAbsent(name, key -> new LinkedHashMap<>());
+        if (series.size() < MAX_SERIES) {
             series.putIfAbsent(labelList, text);
         }
     }
@@ -95,7 +95,7 @@ final class PrometheusText {
         }
         StringBuilder labelList = new StringBuilder();
         for (int i = 0; i < values.length; i++) {
-            String value = values[i].substring(0, Math.min(values[i].length(), LONGEST_LABEL));
+            String value = values[i].substring(0, Math.min(values[i].length(), MAX_LABEL_LENGTH));
             String escaped = value.replace("\\", "\\\\").replace("\n", "\\n").replace("\"", "\\\"");
             labelList.append(i == 0 ? "" : ",").append(metric.labels().get(i));
             labelList.append("=\"").append(escaped).append('"');
@@ -106,7 +106,7 @@ final class PrometheusText {
     /** Formats a number for Go's ParseFloat, and whole numbers without a fraction, for people. */
     private static String format(Number value) {
         double number = value.doubleValue();
-        boolean whole = number == Math.rint(number) && Math.abs(number) < 1e15;
-        return whole ? Long.toString(value.longValue()) : value.toString();
+        boolean isInteger = number == Math.rint(number) && Math.abs(number) < 1e15;
+        return isInteger ? Long.toString(value.longValue()) : value.toString();
     }
 }

@@ -16,41 +16,41 @@ import java.util.Optional;
 public final class StatusLine {
 
     /** Enough for a wide terminal; etcd-agentctl status shows the rest. */
-    private static final int LONGEST = 240;
+    private static final int MAX_LENGTH = 240;
 
-    private static final int LONGEST_REASON = 100;
+    private static final int MAX_REASON_LENGTH = 100;
 
     private StatusLine() {}
 
     /**
      * Composes the line.
      *
-     * @param leftover what an earlier operation left to do on this node, as a text for operators; empty for nothing
+     * @param pendingWork what an earlier operation left to do on this node, as a text for operators; empty for nothing
      */
-    public static String of(HealthReport health, Optional<OperationView> operation, String leftover) {
+    public static String of(HealthReport health, Optional<OperationView> operation, String pendingWork) {
         List<String> parts = new ArrayList<>();
         if (operation.isPresent()) {
             // The latest check is left out: it is some seconds old, and etcd may have been stopped since.
-            OperationView at = operation.get();
-            parts.add(at.kind().wireName() + " of " + at.memberName() + " " + at.memberId() + ": "
-                    + at.phase().wireName() + ": " + at.message());
+            OperationView running = operation.get();
+            parts.add(running.kind().wireName() + " of " + running.memberName() + " " + running.memberId() + ": "
+                    + running.phase().wireName() + ": " + running.message());
         } else {
-            if (!leftover.isEmpty()) {
-                parts.add(leftover);
+            if (!pendingWork.isEmpty()) {
+                parts.add(pendingWork);
             }
             RolloutView rollout = health.rollout();
             if (rollout != null) {
-                parts.add("rollout: " + cut(rollout.message(), LONGEST_REASON));
+                parts.add("rollout: " + truncate(rollout.message(), MAX_REASON_LENGTH));
             }
-            parts.add(cluster(health));
+            parts.add(describeHealth(health));
             UnitView unit = health.node().unit();
-            boolean runs = unit.activeState().equals("active");
-            parts.add(unit.name() + " " + unit.activeState() + (runs ? "" : " (" + unit.subState() + ")"));
+            boolean active = unit.activeState().equals("active");
+            parts.add(unit.name() + " " + unit.activeState() + (active ? "" : " (" + unit.subState() + ")"));
         }
-        return cut(String.join("; ", parts).replaceAll("\\s+", " "), LONGEST);
+        return truncate(String.join("; ", parts).replaceAll("\\s+", " "), MAX_LENGTH);
     }
 
-    private static String cluster(HealthReport health) {
+    private static String describeHealth(HealthReport health) {
         long minutes = Duration.ofMillis(health.node().ageMillis()).toMinutes();
         if (health.node().stale() && minutes > 0) {
             return "the last check is " + minutes + " min old";
@@ -65,11 +65,11 @@ public final class StatusLine {
                 isNodeWorse ? health.node().reasons() : health.cluster().reasons();
         return reasons.stream()
                 .findFirst()
-                .map(reason -> (isNodeWorse ? "member " : "") + verdict + ": " + cut(reason, LONGEST_REASON))
+                .map(reason -> (isNodeWorse ? "member " : "") + verdict + ": " + truncate(reason, MAX_REASON_LENGTH))
                 .orElse(verdict);
     }
 
-    private static String cut(String text, int longest) {
-        return text.length() <= longest ? text : text.substring(0, longest - 3) + "...";
+    private static String truncate(String text, int maxLength) {
+        return text.length() <= maxLength ? text : text.substring(0, maxLength - 3) + "...";
     }
 }

@@ -43,13 +43,13 @@ public final class SystemdNotifier {
         public static Environment of(Map<String, String> variables, long pid) {
             Optional<String> socket =
                     Optional.ofNullable(variables.get("NOTIFY_SOCKET")).filter(address -> !address.isEmpty());
-            String own = Long.toString(pid);
-            boolean watched = socket.isPresent()
-                    && variables.getOrDefault("WATCHDOG_PID", own).equals(own);
+            String pidText = Long.toString(pid);
+            boolean watchdogEnabled = socket.isPresent()
+                    && variables.getOrDefault("WATCHDOG_PID", pidText).equals(pidText);
             return new Environment(
                     socket,
                     Optional.ofNullable(variables.get("WATCHDOG_USEC"))
-                            .filter(any -> watched)
+                            .filter(value -> watchdogEnabled)
                             .map(microseconds -> Duration.of(Long.parseLong(microseconds), ChronoUnit.MICROS)));
         }
     }
@@ -59,13 +59,13 @@ public final class SystemdNotifier {
 
     /**
      * @param socket a path, or {@code @} and the name of an abstract socket
-     * @param loops an epoll event loop group, which stays the caller's. If it is stuck nothing is sent, which is right,
+     * @param eventLoopGroup an epoll event loop group, which stays the caller's. If it is stuck nothing is sent, which is right,
      *     because then the agent is stuck
      */
-    public SystemdNotifier(String socket, EventLoopGroup loops) {
+    public SystemdNotifier(String socket, EventLoopGroup eventLoopGroup) {
         this.address = new DomainSocketAddress(socket.startsWith("@") ? "\0" + socket.substring(1) : socket);
         this.bootstrap = new Bootstrap()
-                .group(loops)
+                .group(eventLoopGroup)
                 .channel(EpollDomainDatagramChannel.class)
                 .handler(new ChannelInitializer<>() {
                     @Override
@@ -82,15 +82,15 @@ public final class SystemdNotifier {
      */
     public void send(String assignments) {
         try {
-            bootstrap.connect(address).addListener((ChannelFuture connected) -> {
-                if (connected.isSuccess()) {
-                    connected
+            bootstrap.connect(address).addListener((ChannelFuture connectFuture) -> {
+                if (connectFuture.isSuccess()) {
+                    connectFuture
                             .channel()
                             .writeAndFlush(Unpooled.copiedBuffer(assignments, StandardCharsets.UTF_8))
-                            .addListener((ChannelFuture sent) -> warnUnless(sent, assignments))
+                            .addListener((ChannelFuture writeFuture) -> logIfFailed(writeFuture, assignments))
                             .addListener(ChannelFutureListener.CLOSE);
                 } else {
-                    warnUnless(connected, assignments);
+                    logIfFailed(connectFuture, assignments);
                 }
             });
         } catch (RejectedExecutionException e) {
@@ -98,9 +98,10 @@ public final class SystemdNotifier {
         }
     }
 
-    private static void warnUnless(ChannelFuture heard, String assignments) {
-        if (!heard.isSuccess()) {
-            log.warn("systemd could not be told {}: {}", assignments.replace('\n', ' '), String.valueOf(heard.cause()));
+    private static void logIfFailed(ChannelFuture future, String assignments) {
+        if (!future.isSuccess()) {
+            log.warn(
+                    "systemd could not be told {}: {}", assignments.replace('\n', ' '), String.valueOf(future.cause()));
         }
     }
 }

@@ -29,35 +29,35 @@ public final class Watchdog implements AutoCloseable {
     private static final Logger log = LoggerFactory.getLogger(Watchdog.class);
 
     /** The default interval of health checks. Between two of them the status line hardly changes. */
-    private static final Duration LOOK_AGAIN = Duration.ofSeconds(5);
+    private static final Duration POLL_INTERVAL = Duration.ofSeconds(5);
 
     /** Short, because whoever started the agent may be waiting until it is ready. */
-    private static final Duration UNTIL_READY = Duration.ofMillis(1);
+    private static final Duration STARTUP_POLL_INTERVAL = Duration.ofMillis(1);
 
-    private static final int FRAMES = 12;
+    private static final int MAX_STACK_FRAMES = 12;
 
     /**
      * A thread that has made no progress for this long counts as stuck. The longest step is to stop etcd (90 s) and, if
      * that fails, to start it again. All other calls to systemd and etcd have deadlines of some seconds.
      */
-    public static final Duration STALL_LIMIT = Duration.ofSeconds(200);
+    public static final Duration STALL_TIMEOUT = Duration.ofSeconds(200);
 
     private final Consumer<String> systemd;
     private final Optional<Duration> timeout;
     private final Probe eventLoop;
     private final Probe worker;
     private final ThreadPoolExecutor workers;
-    private final Duration stallLimit;
-    private final Map<String, Supplier<Duration>> silences;
+    private final Duration stallTimeout;
+    private final Map<String, Supplier<Duration>> monitoredThreads;
     private final Supplier<String> status;
     private final Time time;
     private final Loop loop;
 
-    private long requestsDone;
+    private long completedRequests;
     private boolean ready;
     private String sentStatus = "";
     private boolean reportedStuck;
-    private Deadline nextSign;
+    private Deadline nextKeepAlive;
 
     /**
      * Sends nothing before {@link #start}.
@@ -65,8 +65,8 @@ public final class Watchdog implements AutoCloseable {
      * @param systemd sends lines {@code NAME=VALUE} as in sd_notify(3)
      * @param timeout systemd kills an agent that has given no sign of life for this long; empty if it expects none
      * @param eventLoop the event loop of the control socket. The agent is ready once it and a worker have run a task
-     * @param stallLimit {@link #STALL_LIMIT}
-     * @param others the other threads that the agent cannot do without, by the beginning of their names, each with the
+     * @param stallTimeout {@link #STALL_TIMEOUT}
+     * @param otherThreads the other threads that the agent cannot do without, by the beginning of their names, each with the
      *     time since it last made progress. Must not block
      */
     public Watchdog(
@@ -74,8 +74,8 @@ public final class Watchdog implements AutoCloseable {
             Optional<Duration> timeout,
             Executor eventLoop,
             ThreadPoolExecutor workers,
-            Duration stallLimit,
-            Map<String, Supplier<Duration>> others,
+            Duration stallTimeout,
+            Map<String, Supplier<Duration>> otherThreads,
             Supplier<String> status,
             Time time) {
         this.systemd = systemd;
@@ -83,14 +83,14 @@ public final class Watchdog implements AutoCloseable {
         this.eventLoop = new Probe(eventLoop, time);
         this.worker = new Probe(workers, time);
         this.workers = workers;
-        this.stallLimit = stallLimit;
-        this.silences = new TreeMap<>(others);
-        silences.put("io-", this.eventLoop.done::timeSinceProgress);
-        silences.put("worker-", worker.done::timeSinceProgress);
+        this.stallTimeout = stallTimeout;
+        this.monitoredThreads = new TreeMap<>(otherThreads);
+        monitoredThreads.put("io-", this.eventLoop.heartbeat::timeSinceProgress);
+        monitoredThreads.put("worker-", worker.heartbeat::timeSinceProgress);
         this.status = status;
         this.time = time;
-        this.nextSign = time.after(Duration.ZERO);
-        this.loop = new Loop("supervision", this::look, time);
+        this.nextKeepAlive = time.after(Duration.ZERO);
+        this.loop = new Loop("supervision", this::poll, time);
     }
 
     public void start() {
@@ -104,21 +104,21 @@ public final class Watchdog implements AutoCloseable {
         systemd.accept("STOPPING=1\nSTATUS=shutting down; etcd is left as it is");
     }
 
-    Duration look() {
-        eventLoop.runTask();
-        worker.runTask();
+    Duration poll() {
+        eventLoop.submit();
+        worker.submit();
         // The probe may wait in the queue behind slow requests. Any request that was finished proves progress just as
         // well.
-        if (workers.getCompletedTaskCount() != requestsDone) {
-            requestsDone = workers.getCompletedTaskCount();
-            worker.done.recordProgress();
+        if (workers.getCompletedTaskCount() != completedRequests) {
+            completedRequests = workers.getCompletedTaskCount();
+            worker.heartbeat.recordProgress();
         }
-        if (!ready && eventLoop.answered && worker.answered) {
+        if (!ready && eventLoop.hasRun && worker.hasRun) {
             systemd.accept("READY=1");
             ready = true;
         }
-        if (timeout.isPresent() && nextSign.isExpired()) {
-            sendSignOfLife(timeout.get());
+        if (timeout.isPresent() && nextKeepAlive.isExpired()) {
+            sendKeepAlive(timeout.get());
         }
         // Comes last, because an error in it ends this round.
         String line = status.get();
@@ -126,57 +126,57 @@ public final class Watchdog implements AutoCloseable {
             systemd.accept("STATUS=" + line);
             sentStatus = line;
         }
-        return ready ? pause() : UNTIL_READY;
+        return ready ? pollInterval() : STARTUP_POLL_INTERVAL;
     }
 
     /** A sign of life is due after half of systemd's timeout. Checks several times within that. */
-    private Duration pause() {
-        return timeout.map(within -> within.dividedBy(8))
-                .filter(eighth -> eighth.compareTo(LOOK_AGAIN) < 0)
-                .orElse(LOOK_AGAIN);
+    private Duration pollInterval() {
+        return timeout.map(watchdogTimeout -> watchdogTimeout.dividedBy(8))
+                .filter(interval -> interval.compareTo(POLL_INTERVAL) < 0)
+                .orElse(POLL_INTERVAL);
     }
 
     /**
      * Sends a sign of life, unless a thread is stuck. Then it checks again soon, because the thread may continue before
      * systemd's timeout.
      */
-    private void sendSignOfLife(Duration within) {
+    private void sendKeepAlive(Duration watchdogTimeout) {
         Map<String, Duration> stuck = new TreeMap<>();
-        silences.forEach((threads, silence) -> {
-            Duration silent = silence.get();
-            if (silent.compareTo(stallLimit) > 0) {
-                stuck.put(threads, silent);
+        monitoredThreads.forEach((namePrefix, timeSinceProgress) -> {
+            Duration stalledFor = timeSinceProgress.get();
+            if (stalledFor.compareTo(stallTimeout) > 0) {
+                stuck.put(namePrefix, stalledFor);
             }
         });
         if (stuck.isEmpty()) {
             systemd.accept("WATCHDOG=1");
             // The interval that sd_watchdog_enabled(3) recommends.
-            nextSign = time.after(within.dividedBy(2));
+            nextKeepAlive = time.after(watchdogTimeout.dividedBy(2));
         } else if (!reportedStuck) {
-            stuck.forEach((threads, silent) -> log.error(
+            stuck.forEach((namePrefix, stalledFor) -> log.error(
                     "the thread {} has made no progress for {} s; unless it continues, systemd kills and restarts this"
                             + " agent; {}",
-                    threads,
-                    silent.toSeconds(),
-                    stackTraces(threads)));
+                    namePrefix,
+                    stalledFor.toSeconds(),
+                    formatStackTrace(namePrefix)));
         }
         reportedStuck = !stuck.isEmpty();
     }
 
     /** The stack traces of all threads whose names begin with this text, in one line. */
-    private static String stackTraces(String threads) {
-        String found = Thread.getAllStackTraces().entrySet().stream()
-                .filter(entry -> entry.getKey().getName().startsWith(threads))
-                .map(Watchdog::stackTraces)
+    private static String formatStackTrace(String namePrefix) {
+        String traces = Thread.getAllStackTraces().entrySet().stream()
+                .filter(entry -> entry.getKey().getName().startsWith(namePrefix))
+                .map(Watchdog::formatStackTrace)
                 .sorted()
                 .collect(Collectors.joining("; "));
-        return found.isEmpty() ? "there is no thread " + threads : found;
+        return traces.isEmpty() ? "there is no thread " + namePrefix : traces;
     }
 
-    private static String stackTraces(Map.Entry<Thread, StackTraceElement[]> entry) {
+    private static String formatStackTrace(Map.Entry<Thread, StackTraceElement[]> entry) {
         return entry.getKey().getName() + " in "
                 + Stream.of(entry.getValue())
-                        .limit(FRAMES)
+                        .limit(MAX_STACK_FRAMES)
                         .map(frame -> frame.getClassName() + "." + frame.getMethodName() + ":" + frame.getLineNumber())
                         .collect(Collectors.joining(" < "));
     }
@@ -188,28 +188,28 @@ public final class Watchdog implements AutoCloseable {
     private static final class Probe {
 
         private final Executor executor;
-        private final Heartbeat done;
+        private final Heartbeat heartbeat;
         private volatile boolean queued;
-        private volatile boolean answered;
+        private volatile boolean hasRun;
 
         Probe(Executor executor, Time time) {
             this.executor = executor;
-            this.done = new Heartbeat(time::nanos);
+            this.heartbeat = new Heartbeat(time::nanos);
         }
 
-        void runTask() {
+        void submit() {
             if (queued) {
                 return;
             }
             queued = true;
             try {
                 executor.execute(() -> {
-                    done.recordProgress();
-                    answered = true;
+                    heartbeat.recordProgress();
+                    hasRun = true;
                     queued = false;
                 });
                 // Count from now on, because the whole machine may have been suspended before.
-                done.recordProgress();
+                heartbeat.recordProgress();
             } catch (RejectedExecutionException e) {
                 // As long as the queue is full, finished requests prove progress.
                 queued = false;

@@ -42,22 +42,22 @@ class DiskSpaceReportsIT {
         "60, 500, 100, false",
         "0, 0, 100, true"
     })
-    void aReportIsReplacedOnlyIfItMisleads(long reported, long free, long required, boolean accurate) {
+    void isAccurate_rejectsOnlyMisleadingReports(long reported, long free, long required, boolean accurate) {
         assertEquals(accurate, DiskSpaceReports.isAccurate(reported, free, required));
     }
 
     @Test
-    void aDiskThatFillsUnderTheAlarmWithdrawsItsReport(@TempDir Path state) throws Exception {
+    void update_diskFillsDuringAlarm_withdrawsReport(@TempDir Path stateDirectory) throws Exception {
         try (LocalCluster cluster = LocalCluster.plain(1);
                 TestConnections connections = TestConnections.plain();
-                TestObserver observer = TestObserver.member(cluster.member(0), state);
+                TestObserver observer = TestObserver.member(cluster.member(0), stateDirectory);
                 RawStubs stubs = new RawStubs(cluster.member(0).clientUrl())) {
             EtcdConnection member = connections.to(cluster.member(0));
             ClusterView view = Await.until(
                     "it responds",
                     TIMEOUT,
                     observer::observe,
-                    found -> !found.statusByMember().isEmpty());
+                    candidate -> !candidate.statusByMember().isEmpty());
             MemberId id = view.localId().orElseThrow();
             LeaseId lease = member.grantLease(Duration.ofMinutes(10), TIMEOUT);
             AtomicLong free = new AtomicLong(16L << 30);
@@ -78,11 +78,11 @@ class DiskSpaceReportsIT {
 
             free.set(1L << 30);
             reports.update();
-            assertEquals(OptionalLong.of(15L << 30), reports.reported(id));
+            assertEquals(OptionalLong.of(15L << 30), reports.reportedFreeBytes(id));
 
             free.set(1L << 20);
             reports.update();
-            assertEquals(OptionalLong.empty(), reports.reported(id));
+            assertEquals(OptionalLong.empty(), reports.reportedFreeBytes(id));
         }
     }
 }

@@ -17,7 +17,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 
 class EtcdMetricsTest {
 
-    private static final double EXACTLY = 1e-12;
+    private static final double TOLERANCE = 1e-12;
 
     /** 90 observations up to 1 ms, 8 up to 2 ms, 1 up to 4 ms, and one beyond. */
     private static final Histogram LATENCIES = histogram(90, 98, 99, 100);
@@ -43,7 +43,7 @@ class EtcdMetricsTest {
             """;
 
     @Test
-    void whatIsWantedIsTakenFromThePage() throws Exception {
+    void parse_validPage_extractsMetrics() throws Exception {
         assertEquals(
                 new EtcdMetrics(
                         5,
@@ -60,38 +60,38 @@ class EtcdMetricsTest {
     /** As if etcd had ended while it was answering: half a number would be a wrong one. */
     @ParameterizedTest
     @ValueSource(strings = {"_count 6", "_sum 5e", "+06\netcd_server", "_total 1\n", "\netcd_server_proposals"})
-    void aPageThatBreaksOffIsNone(String there) {
-        String part = PAGE.substring(0, PAGE.indexOf(there));
+    void parse_truncatedPage_throws(String cutPoint) {
+        String truncated = PAGE.substring(0, PAGE.indexOf(cutPoint));
 
-        assertThrows(IOException.class, () -> EtcdMetrics.parse(part, 0));
+        assertThrows(IOException.class, () -> EtcdMetrics.parse(truncated, 0));
     }
 
     @Test
-    void anotherPageIsNone() {
-        IOException none = assertThrows(IOException.class, () -> EtcdMetrics.parse("<html>\n", 0));
+    void parse_unrelatedPage_throws() {
+        IOException e = assertThrows(IOException.class, () -> EtcdMetrics.parse("<html>\n", 0));
 
-        assertTrue(String.valueOf(none.getMessage()).contains("not etcd's metrics page"), none::toString);
+        assertTrue(String.valueOf(e.getMessage()).contains("not etcd's metrics page"), e::toString);
     }
 
     @ParameterizedTest
     @CsvSource({"0.45, 0.0005", "0.9, 0.001", "0.94, 0.0015", "0.98, 0.002", "0.99, 0.004", "0.999, 0.004", "1, 0.004"})
-    void aQuantileIsWherePrometheusHasIt(double part, double value) {
-        assertEquals(value, LATENCIES.quantile(part), EXACTLY);
+    void quantile_matchesPrometheus(double fraction, double value) {
+        assertEquals(value, LATENCIES.quantile(fraction), TOLERANCE);
     }
 
     @Test
-    void whatCameSinceIsTheDifference() {
+    void since_returnsDifference() {
         assertEquals(
                 histogram(100, 101, 101, 102), histogram(190, 199, 200, 202).since(LATENCIES));
     }
 
     @Test
-    void anEtcdThatBeganAnewDoesNotContinueTheOldOne() throws Exception {
+    void isSameProcess_counterDecreased_returnsFalse() throws Exception {
         EtcdMetrics first = EtcdMetrics.parse(PAGE, 0);
         EtcdMetrics later = EtcdMetrics.parse(PAGE.replace("_count 6", "_count 7"), 0);
 
-        assertTrue(later.continues(first));
-        assertFalse(first.continues(later));
+        assertTrue(later.isSameProcess(first));
+        assertFalse(first.isSameProcess(later));
     }
 
     private static Histogram histogram(long upTo1, long upTo2, long upTo4, long count) {

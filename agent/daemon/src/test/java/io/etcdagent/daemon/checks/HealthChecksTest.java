@@ -25,34 +25,34 @@ import org.junit.jupiter.params.provider.MethodSource;
 
 class HealthChecksTest {
 
-    private static final long MIB = SeenNode.MIB;
+    private static final long MIB = NodeFixture.MIB;
     private static final CheckState OK = CheckState.OK;
     private static final CheckState WARNING = CheckState.WARNING;
     private static final CheckState CRITICAL = CheckState.CRITICAL;
     private static final CheckState UNKNOWN = CheckState.UNKNOWN;
 
     /** The expected result of one check on a node. The text must be in what the check found, or in its remedy. */
-    record Case(Check check, SeenNode node, CheckState state, String text) {
+    record Case(Check check, NodeFixture node, CheckState state, String text) {
         @Override
         public String toString() {
             return check.id() + ": " + state + ", " + text;
         }
     }
 
-    private static Case of(Check check, SeenNode node, CheckState state, String text) {
+    private static Case of(Check check, NodeFixture node, CheckState state, String text) {
         return new Case(check, node, state, text);
     }
 
-    private static SeenNode node() {
-        return new SeenNode();
+    private static NodeFixture node() {
+        return new NodeFixture();
     }
 
     static Stream<Case> cases() {
-        return Stream.of(onTheNode(), byEtcdsMetrics(), ofCertificates(), ofTheCluster())
+        return Stream.of(nodeCases(), etcdMetricsCases(), certificateCases(), clusterCases())
                 .flatMap(cases -> cases);
     }
 
-    private static Stream<Case> onTheNode() {
+    private static Stream<Case> nodeCases() {
         return Stream.of(
                 of(Check.DISK_FREE, node().disk(10_000 * MIB, 900 * MIB), WARNING, "9.0 %"),
                 of(Check.DISK_FREE, node().disk(10_000 * MIB, 1000 * MIB), OK, "10.0 %"),
@@ -88,7 +88,7 @@ class HealthChecksTest {
                 of(Check.QUOTA_USE, node().withoutMetrics(), UNKNOWN, "no answer"));
     }
 
-    private static Stream<Case> byEtcdsMetrics() {
+    private static Stream<Case> etcdMetricsCases() {
         return Stream.of(
                 of(
                         Check.FSYNC_LATENCY,
@@ -102,17 +102,17 @@ class HealthChecksTest {
                 of(Check.FSYNC_LATENCY, node().justStarted(), UNKNOWN, "not been read twice"),
                 of(Check.COMMIT_LATENCY, node().commits(900, 100), WARNING, "iostat"),
                 of(Check.COMMIT_LATENCY, node().fsyncs(900, 100), OK, "2.0 ms"),
-                of(Check.LEADER_CHANGES, node().leaders(5, 8), OK, "3 leader changes"),
-                of(Check.LEADER_CHANGES, node().leaders(5, 9), WARNING, "4 leader changes in the last 60 min"),
+                of(Check.LEADER_CHANGES, node().leaderChanges(5, 8), OK, "3 leader changes"),
+                of(Check.LEADER_CHANGES, node().leaderChanges(5, 9), WARNING, "4 leader changes in the last 60 min"),
                 // The first leader is not a change.
-                of(Check.LEADER_CHANGES, node().leaders(0, 4), OK, "3 leader changes"));
+                of(Check.LEADER_CHANGES, node().leaderChanges(0, 4), OK, "3 leader changes"));
     }
 
-    private static Case expiry(SeenNode node, CheckState state, String text) {
+    private static Case expiry(NodeFixture node, CheckState state, String text) {
         return of(Check.CERTIFICATE_EXPIRY, node, state, text);
     }
 
-    private static Stream<Case> ofCertificates() {
+    private static Stream<Case> certificateCases() {
         return Stream.of(
                 expiry(node(), OK, "No certificate"),
                 expiry(
@@ -149,7 +149,7 @@ class HealthChecksTest {
                         "/pki/peer.pem is gone"));
     }
 
-    private static Stream<Case> ofTheCluster() {
+    private static Stream<Case> clusterCases() {
         return Stream.of(
                 of(
                         Check.FRAGMENTATION,
@@ -168,27 +168,27 @@ class HealthChecksTest {
 
     @ParameterizedTest
     @MethodSource("cases")
-    void aCheckComesTo(Case each) {
-        CheckView view = each.node().view(each.check());
+    void views_returnsExpectedStateAndMessage(Case testCase) {
+        CheckView view = testCase.node().view(testCase.check());
 
-        assertEquals(each.state(), view.state(), view::toString);
-        String words = view.message() + " " + view.remedy();
-        assertTrue(words.contains(each.text()), words);
-        boolean warned = view.state() == WARNING || view.state() == CRITICAL;
-        assertEquals(warned, view.remedy() != null, "a remedy exactly where something is to be done: " + view);
+        assertEquals(testCase.state(), view.state(), view::toString);
+        String text = view.message() + " " + view.remedy();
+        assertTrue(text.contains(testCase.text()), text);
+        boolean needsRemedy = view.state() == WARNING || view.state() == CRITICAL;
+        assertEquals(needsRemedy, view.remedy() != null, "a remedy exactly where something is to be done: " + view);
     }
 
     @Test
-    void everyCheckHasCasesOfBothKinds() {
+    void cases_coverPassAndFailOfEveryCheck() {
         Map<Check, Set<Boolean>> covered = cases().collect(Collectors.groupingBy(
-                Case::check, Collectors.mapping(each -> each.state() == OK, Collectors.toSet())));
+                Case::check, Collectors.mapping(testCase -> testCase.state() == OK, Collectors.toSet())));
 
         assertEquals(Set.copyOf(Arrays.asList(Check.values())), covered.keySet());
-        covered.forEach((check, kinds) -> assertEquals(Set.of(true, false), kinds, check.id()));
+        covered.forEach((check, outcomes) -> assertEquals(Set.of(true, false), outcomes, check.id()));
     }
 
     @Test
-    void aNodeOfWhichAllIsWellHasNothingToWarnOf() {
+    void views_healthyNode_hasNoWarnings() {
         List<CheckView> views = node().checks();
 
         assertEquals(
@@ -215,36 +215,36 @@ class HealthChecksTest {
                 "OPEN_FILES",
                 "PROGRAM_REPLACED"
             })
-    void whatWasMeasuredLongAgoOrNeverIsNotKnown(Check check) {
-        CheckView old = node().measured(Duration.ofMinutes(4)).view(check);
-        assertEquals(UNKNOWN, old.state(), old::toString);
-        assertTrue(old.message().contains("the next one hangs"), old::message);
+    void views_staleOrMissingMeasurement_isUnknown(Check check) {
+        CheckView stale = node().measuredAgo(Duration.ofMinutes(4)).view(check);
+        assertEquals(UNKNOWN, stale.state(), stale::toString);
+        assertTrue(stale.message().contains("the next one hangs"), stale::message);
 
-        CheckView never = node().neverMeasured().view(check);
-        assertEquals(UNKNOWN, never.state(), never::toString);
-        assertTrue(never.message().contains("just started"), never::message);
+        CheckView missing = node().neverMeasured().view(check);
+        assertEquals(UNKNOWN, missing.state(), missing::toString);
+        assertTrue(missing.message().contains("just started"), missing::message);
     }
 
     @Test
-    void everyCriticalCheckIsAnImminentFailure() {
-        List<String> full =
+    void imminentFailures_includesOnlyCriticalChecks() {
+        List<String> diskFull =
                 HealthChecks.imminentFailures(node().disk(200 * MIB, 127 * MIB).checks());
-        List<CheckView> busy = node().openFiles(870).checks();
-        List<CheckView> tight = node().disk(10_000 * MIB, 900 * MIB).checks();
+        List<CheckView> filesExhausted = node().openFiles(870).checks();
+        List<CheckView> diskLow = node().disk(10_000 * MIB, 900 * MIB).checks();
 
-        assertEquals(1, full.size(), full::toString);
-        assertTrue(full.get(0).contains("127.0 MiB of 200.0 MiB"), full::toString);
-        assertTrue(full.get(0).endsWith("member/."), full::toString);
-        assertEquals(1, HealthChecks.imminentFailures(busy).size(), "etcd is about to refuse new clients");
-        assertEquals(List.of(), HealthChecks.imminentFailures(tight));
+        assertEquals(1, diskFull.size(), diskFull::toString);
+        assertTrue(diskFull.get(0).contains("127.0 MiB of 200.0 MiB"), diskFull::toString);
+        assertTrue(diskFull.get(0).endsWith("member/."), diskFull::toString);
+        assertEquals(1, HealthChecks.imminentFailures(filesExhausted).size(), "etcd is about to refuse new clients");
+        assertEquals(List.of(), HealthChecks.imminentFailures(diskLow));
     }
 
     @Test
-    void aCheckThatIsOffIsLeftOutAndAThresholdThatIsSetCounts() {
+    void views_customThresholds_omitsDisabledAndAppliesOverrides() {
         Map<Check, Double> thresholds = Check.thresholds(check -> switch (check) {
             case RAFT_LAG -> OptionalDouble.empty();
-            case DISK_FREE -> check.threshold("60%");
-            default -> check.threshold(check.defaultThreshold());
+            case DISK_FREE -> check.parseThreshold("60%");
+            default -> check.parseThreshold(check.defaultThreshold());
         });
 
         List<CheckView> views = node().checks(thresholds);

@@ -34,83 +34,84 @@ import org.junit.jupiter.api.io.TempDir;
 /** Measures a real etcd, real files and a real process. */
 class NodeMonitorIT {
 
-    private static final Duration DEADLINE = Duration.ofSeconds(10);
-    private static final URI NOBODY = URI.create("http://127.0.0.1:1");
-    private static final OptionalLong UNKNOWN = OptionalLong.empty();
+    private static final Duration TIMEOUT = Duration.ofSeconds(10);
+    private static final URI UNREACHABLE_URL = URI.create("http://127.0.0.1:1");
+    private static final OptionalLong NO_QUOTA = OptionalLong.empty();
     private static final int WRITES = 50;
 
     @TempDir
     private Path directory = Path.of("");
 
     @Test
-    void etcdsMetricsAreReadWhereverTheyAreAndRemembered() throws Exception {
+    void measure_firstUrlUnreachable_readsAndRetainsMetrics() throws Exception {
         try (LocalCluster cluster = LocalCluster.plain(1, List.of("--unsafe-no-fsync=false"));
                 TestConnections connections = TestConnections.plain()) {
             URI endpoint = cluster.member(0).clientUrl();
             EtcdConnection etcd = connections.get(endpoint);
-            NodeMonitor monitor =
-                    monitor(new Sources(List.of(NOBODY, endpoint), OptionalLong.of(1), List.of(), List.of()), () -> 0);
+            NodeMonitor monitor = monitor(
+                    new Sources(List.of(UNREACHABLE_URL, endpoint), OptionalLong.of(1), List.of(), List.of()), () -> 0);
 
             monitor.measure();
             for (int i = 0; i < WRITES; i++) {
-                etcd.commit(Transaction.begin().put("/a", "b" + i), DEADLINE);
+                etcd.commit(Transaction.begin().put("/a", "b" + i), TIMEOUT);
             }
             monitor.measure();
 
-            NodeMeasurements measured = monitor.latest().orElseThrow();
-            assertEquals(Optional.empty(), measured.etcdFailure());
-            assertEquals(2, measured.etcd().size());
-            EtcdMetrics now = measured.etcdNow().orElseThrow();
-            assertEquals(1, now.leaderChanges());
-            assertTrue(now.slowApplies().isPresent()
-                    && now.proposalsPending().isPresent()
-                    && now.proposalsFailed().isPresent());
-            EtcdMetrics.Histogram written =
-                    now.walFsync().since(measured.etcd().get(0).walFsync());
-            assertTrue(written.count() >= WRITES, written::toString);
-            assertTrue(written.quantile(0.99) > 0, written::toString);
-            assertFalse(now.backendCommit().buckets().isEmpty());
-            assertEquals(OptionalLong.of(2L << 30), measured.quota(), "etcd's own word goes before its settings");
+            NodeMeasurements measurements = monitor.latest().orElseThrow();
+            assertEquals(Optional.empty(), measurements.etcdMetricsFailure());
+            assertEquals(2, measurements.etcdMetrics().size());
+            EtcdMetrics latest = measurements.latestEtcdMetrics().orElseThrow();
+            assertEquals(1, latest.leaderChanges());
+            assertTrue(latest.slowApplies().isPresent()
+                    && latest.proposalsPending().isPresent()
+                    && latest.proposalsFailed().isPresent());
+            EtcdMetrics.Histogram fsyncs =
+                    latest.walFsync().since(measurements.etcdMetrics().get(0).walFsync());
+            assertTrue(fsyncs.count() >= WRITES, fsyncs::toString);
+            assertTrue(fsyncs.quantile(0.99) > 0, fsyncs::toString);
+            assertFalse(latest.backendCommit().buckets().isEmpty());
+            assertEquals(OptionalLong.of(2L << 30), measurements.quota(), "etcd's own word goes before its settings");
         }
     }
 
     /** The quota then comes from the settings. */
     @Test
-    void whereNobodyListensThePlacesThatWereTriedAreNamed() {
-        URI other = URI.create("http://127.0.0.1:2");
+    void measure_allUrlsUnreachable_reportsEachUrl() {
+        URI secondUrl = URI.create("http://127.0.0.1:2");
 
-        NodeMeasurements measured =
-                measured(new Sources(List.of(NOBODY, other), OptionalLong.of(7), List.of(), List.of()));
+        NodeMeasurements measurements =
+                measureOnce(new Sources(List.of(UNREACHABLE_URL, secondUrl), OptionalLong.of(7), List.of(), List.of()));
 
-        String failure = measured.etcdFailure().orElseThrow();
+        String failure = measurements.etcdMetricsFailure().orElseThrow();
         assertTrue(failure.contains("http://127.0.0.1:1/metrics: Connection refused"), failure);
         assertTrue(failure.contains("http://127.0.0.1:2/metrics: Connection refused"), failure);
-        assertEquals(OptionalLong.of(7), measured.quota());
+        assertEquals(OptionalLong.of(7), measurements.quota());
     }
 
     @Test
-    void theRoomOnTheDisksIsThatOfTheirFileSystems() throws Exception {
-        Path gone = directory.resolve("gone");
+    void measure_reportsFileSystemSpace() throws Exception {
+        Path missing = directory.resolve("gone");
 
-        List<DiskSpace> disks = measured(sources(List.of(), List.of(directory, gone), List.of()))
+        List<DiskSpace> disks = measureOnce(sources(List.of(), List.of(directory, missing), List.of()))
                 .disks();
 
         assertEquals(Files.getFileStore(directory).getTotalSpace(), disks.get(0).total());
         assertTrue(
                 disks.get(0).free() > 0 && disks.get(0).free() <= disks.get(0).total(), disks::toString);
-        assertTrue(disks.get(1).failure().orElseThrow().contains(gone + " cannot be checked"), disks.get(1)::toString);
+        assertTrue(
+                disks.get(1).failure().orElseThrow().contains(missing + " cannot be checked"), disks.get(1)::toString);
     }
 
     @Test
-    void everyCertificateInAFileIsLookedAt() throws Exception {
-        TestCertificates old = TestCertificates.create(directory.resolve("old"));
-        TestCertificates next = TestCertificates.create(directory.resolve("next"));
-        Path bundle = Files.write(directory.resolve("bundle.pem"), Files.readAllBytes(old.ca()));
-        Files.write(bundle, Files.readAllBytes(next.ca()), StandardOpenOption.APPEND);
-        Path own = old.issue("own", List.of("DNS:own")).certificate();
-        Path none = directory.resolve("none.pem");
+    void measure_certificateBundle_readsAllCertificates() throws Exception {
+        TestCertificates oldCa = TestCertificates.create(directory.resolve("old"));
+        TestCertificates newCa = TestCertificates.create(directory.resolve("next"));
+        Path bundle = Files.write(directory.resolve("bundle.pem"), Files.readAllBytes(oldCa.ca()));
+        Files.write(bundle, Files.readAllBytes(newCa.ca()), StandardOpenOption.APPEND);
+        Path leaf = oldCa.issue("own", List.of("DNS:own")).certificate();
+        Path missing = directory.resolve("none.pem");
 
-        List<CertificateFile> files = measured(sources(List.of(), List.of(), List.of(bundle, own, none)))
+        List<CertificateFile> files = measureOnce(sources(List.of(), List.of(), List.of(bundle, leaf, missing)))
                 .certificates();
 
         assertEquals(
@@ -123,47 +124,47 @@ class NodeMonitorIT {
     }
 
     @Test
-    void theListenersCertificatesAreWatchedBesideThoseOfEtcd() {
+    void sources_includeListenerCertificates() {
         Path ca = Path.of("/pki/ca.pem");
-        Path own = Path.of("/pki/own.pem");
-        Path shown = Path.of("/pki/listener.pem");
+        Path leaf = Path.of("/pki/own.pem");
+        Path listener = Path.of("/pki/listener.pem");
 
         Sources sources = Sources.of(
-                NOBODY,
+                UNREACHABLE_URL,
                 Optional.empty(),
-                Optional.of(new TlsFiles(ca, Optional.of(own), Optional.of(Path.of("/pki/own-key.pem")))),
-                List.of(shown, ca));
+                Optional.of(new TlsFiles(ca, Optional.of(leaf), Optional.of(Path.of("/pki/own-key.pem")))),
+                List.of(listener, ca));
 
-        assertEquals(new Sources(List.of(NOBODY), UNKNOWN, List.of(), List.of(ca, own, shown)), sources);
+        assertEquals(new Sources(List.of(UNREACHABLE_URL), NO_QUOTA, List.of(), List.of(ca, leaf, listener)), sources);
     }
 
     /** The upgrade of a package does the same: it puts another file in the place of the running program. */
     @Test
-    void aProgramThatWasReplacedWhileItRunsIsKnown() throws Exception {
-        Path program = Files.copy(Path.of("/bin/sleep").toRealPath(), directory.resolve("etcd"));
-        Process running = new ProcessBuilder(program.toString(), "60").start();
+    void measure_executableReplaced_reportsDeletedPath() throws Exception {
+        Path executable = Files.copy(Path.of("/bin/sleep").toRealPath(), directory.resolve("etcd"));
+        Process process = new ProcessBuilder(executable.toString(), "60").start();
         try {
-            NodeMonitor monitor = monitor(sources(List.of(), List.of(), List.of()), running::pid);
+            NodeMonitor monitor = monitor(sources(List.of(), List.of(), List.of()), process::pid);
             monitor.measure();
-            assertEquals(program.toString(), program(monitor));
-            Path newer = Files.copy(Path.of("/bin/true").toRealPath(), directory.resolve("etcd.new"));
-            Files.move(newer, program, StandardCopyOption.REPLACE_EXISTING);
+            assertEquals(executable.toString(), executable(monitor));
+            Path replacement = Files.copy(Path.of("/bin/true").toRealPath(), directory.resolve("etcd.new"));
+            Files.move(replacement, executable, StandardCopyOption.REPLACE_EXISTING);
             monitor.measure();
-            assertEquals(program + " (deleted)", program(monitor));
+            assertEquals(executable + " (deleted)", executable(monitor));
         } finally {
-            running.destroyForcibly().waitFor();
+            process.destroyForcibly().waitFor();
         }
     }
 
-    private static String program(NodeMonitor monitor) {
-        return monitor.latest().orElseThrow().process().orElseThrow().program();
+    private static String executable(NodeMonitor monitor) {
+        return monitor.latest().orElseThrow().process().orElseThrow().executable();
     }
 
     private static Sources sources(List<URI> metrics, List<Path> directories, List<Path> certificates) {
-        return new Sources(metrics, UNKNOWN, directories, certificates);
+        return new Sources(metrics, NO_QUOTA, directories, certificates);
     }
 
-    private static NodeMeasurements measured(Sources sources) {
+    private static NodeMeasurements measureOnce(Sources sources) {
         NodeMonitor monitor = monitor(sources, () -> 0);
         monitor.measure();
         return monitor.latest().orElseThrow();

@@ -108,7 +108,7 @@ class AgentConfigTest {
                         Optional.empty(),
                         Level.INFO,
                         Optional.empty(),
-                        Check.thresholds(check -> check.threshold(check.defaultThreshold())),
+                        Check.thresholds(check -> check.parseThreshold(check.defaultThreshold())),
                         FOUND.member()),
                 config(Map.of("PATH", "/usr/bin", "ETCD_NAME", "node1")));
     }
@@ -179,7 +179,7 @@ class AgentConfigTest {
                                                 new CertificateRoles.Name(Kind.DNS, "ctl.example"))))),
                         Check.thresholds(check -> check == Check.FSYNC_LATENCY
                                 ? OptionalDouble.empty()
-                                : check.threshold(check == Check.DISK_FREE ? "5%" : check.defaultThreshold())),
+                                : check.parseThreshold(check == Check.DISK_FREE ? "5%" : check.defaultThreshold())),
                         FOUND.member()),
                 config(environment));
     }

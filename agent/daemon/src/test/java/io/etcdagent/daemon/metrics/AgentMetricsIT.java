@@ -46,7 +46,7 @@ import org.junit.jupiter.api.Test;
 
 class AgentMetricsIT {
 
-    private static final Histogram SPREAD =
+    private static final Histogram HISTOGRAM =
             new Histogram(List.of(new Histogram.Bucket(0.001, 3), new Histogram.Bucket(0.002, 5)), 6, 0.75);
 
     private static final String M1 = SampleCluster.id(1).hex();
@@ -59,121 +59,122 @@ class AgentMetricsIT {
      * Prometheus.
      */
     @Test
-    void agentWritesExactlyTheMetricsInTheTable() {
+    void render_writesExactlyTheDeclaredMetrics() {
         page.put("etcd_agent_build_info", 1, "1.0");
         page.put("etcd_agent_health_age_seconds", 1);
         page.put("etcd_agent_measurement_age_seconds", 1);
         page.put("etcd_agent_rollout_unsupported", false);
-        AgentMetrics.health(page, seen(), report());
-        MemberList members = seen().cluster().members().orElseThrow();
-        AgentMetrics.highWater(page, members, Map.of(SampleCluster.id(1), new Mark(3, 100, "then")));
-        AgentMetrics.measurements(page, measured(List.of(etcd(OptionalDouble.of(0))), 4096));
-        AgentMetrics.disruption(page, disruption("2026-11-01T00:00:10Z"));
-        AgentMetrics.operations(page, Optional.of(OperationKind.RESTART), new PendingWork.None());
-        AgentMetrics.rollout(page, Samples.rollout("r", RolloutState.PAUSED, 1, RolloutMemberState.FAILED));
-        AgentMetrics.backups(page, new Watched(Duration.ofHours(6), Duration.ofHours(1), false));
-        AgentMetrics.process(page);
+        AgentMetrics.writeHealth(page, observation(), report());
+        MemberList members = observation().cluster().members().orElseThrow();
+        AgentMetrics.writeHighWaterMarks(page, members, Map.of(SampleCluster.id(1), new Mark(3, 100, "then")));
+        AgentMetrics.writeMeasurements(page, measurements(List.of(etcd(OptionalDouble.of(0))), 4096));
+        AgentMetrics.writeDisruption(page, disruption("2026-11-01T00:00:10Z"));
+        AgentMetrics.writeOperations(page, Optional.of(OperationKind.RESTART), new PendingWork.None());
+        AgentMetrics.writeRollout(page, Samples.rollout("r", RolloutState.PAUSED, 1, RolloutMemberState.FAILED));
+        AgentMetrics.writeBackups(page, new Watched(Duration.ofHours(6), Duration.ofHours(1), false));
+        AgentMetrics.writeProcessMetrics(page);
         EventCounters counters = new EventCounters(System::nanoTime);
-        counters.accepted(OperationKind.RESTART).accept(ended());
+        counters.trackOperation(OperationKind.RESTART).accept(finishedEvent());
         counters.writeTo(page);
 
         assertEquals("", Promtool.complaintsAbout(page.text()));
-        Exposition read = read();
+        Exposition exposition = parsePage();
         assertEquals(
                 Metric.ALL.stream().map(Metric::name).sorted().toList(),
-                read.families().stream().toList());
-        assertEquals(Metric.ALL.stream().collect(Collectors.toMap(Metric::name, Metric::type)), read.types());
-        assertEquals(Metric.ALL.stream().collect(Collectors.toMap(Metric::name, Metric::help)), read.helps());
+                exposition.families().stream().toList());
+        assertEquals(Metric.ALL.stream().collect(Collectors.toMap(Metric::name, Metric::type)), exposition.types());
+        assertEquals(Metric.ALL.stream().collect(Collectors.toMap(Metric::name, Metric::help)), exposition.helps());
     }
 
     @Test
-    void membersHaveOnlyTheirOwnNumbersAndMissingOnesAreLeftOut() {
-        AgentMetrics.health(page, seen(), report());
-        Exposition read = read();
+    void writeHealth_omitsMetricsOfUnreachableMembers() {
+        AgentMetrics.writeHealth(page, observation(), report());
+        Exposition exposition = parsePage();
 
         String cluster = SampleCluster.CLUSTER.hex();
-        assertEquals(1, read.value("etcd_agent_node_info", "cluster_id", cluster, "member", "m1", "member_id", M1));
-        assertEquals(1, read.value("etcd_agent_cluster_members", "role", "learner"));
-        assertEquals(1, read.value("etcd_agent_cluster_quorum_members"));
-        assertEquals(90, read.value("etcd_agent_member_raft_applied_index", "member_id", M1));
-        assertEquals(10, read.value("etcd_agent_member_raft_lag_entries", "member_id", M1));
-        assertEquals(1, read.value("etcd_agent_member_is_learner", "member_id", M2));
-        assertEquals(1, read.value("etcd_agent_member_rolled_back", "member_id", M2));
+        assertEquals(
+                1, exposition.value("etcd_agent_node_info", "cluster_id", cluster, "member", "m1", "member_id", M1));
+        assertEquals(1, exposition.value("etcd_agent_cluster_members", "role", "learner"));
+        assertEquals(1, exposition.value("etcd_agent_cluster_quorum_members"));
+        assertEquals(90, exposition.value("etcd_agent_member_raft_applied_index", "member_id", M1));
+        assertEquals(10, exposition.value("etcd_agent_member_raft_lag_entries", "member_id", M1));
+        assertEquals(1, exposition.value("etcd_agent_member_is_learner", "member_id", M2));
+        assertEquals(1, exposition.value("etcd_agent_member_rolled_back", "member_id", M2));
         assertEquals(
                 List.of(),
-                read.findAll("etcd_agent_member_raft_index", "member_id", M2),
+                exposition.findAll("etcd_agent_member_raft_index", "member_id", M2),
                 "another member answers at its address");
-        assertEquals(1, read.value("etcd_agent_alarm", "member", "m2", "alarm", "NOSPACE"));
-        assertEquals(1, read.value("etcd_agent_cluster_verdict", "verdict", "degraded"));
-        assertEquals(0, read.value("etcd_agent_cluster_verdict", "verdict", "healthy"));
-        assertEquals(1, read.value("etcd_agent_check_state", "check", "disk-space", "state", "warning"));
+        assertEquals(1, exposition.value("etcd_agent_alarm", "member", "m2", "alarm", "NOSPACE"));
+        assertEquals(1, exposition.value("etcd_agent_cluster_verdict", "verdict", "degraded"));
+        assertEquals(0, exposition.value("etcd_agent_cluster_verdict", "verdict", "healthy"));
+        assertEquals(1, exposition.value("etcd_agent_check_state", "check", "disk-space", "state", "warning"));
     }
 
     @Test
-    void disruptionIsReportedEvenIfItsStartCannotBeParsed() {
-        AgentMetrics.disruption(page, disruption("once upon a time"));
-        Exposition read = read();
+    void writeDisruption_malformedTimestamp_omitsOnlyStartTime() {
+        AgentMetrics.writeDisruption(page, disruption("once upon a time"));
+        Exposition exposition = parsePage();
 
-        assertEquals(1, read.value("etcd_agent_disruption", "member", "node2", "kind", "stop", "phase", "stop"));
-        assertEquals(List.of(), read.findAll("etcd_agent_disruption_start_timestamp_seconds"));
+        assertEquals(1, exposition.value("etcd_agent_disruption", "member", "node2", "kind", "stop", "phase", "stop"));
+        assertEquals(List.of(), exposition.findAll("etcd_agent_disruption_start_timestamp_seconds"));
     }
 
     @Test
-    void leftoversAreReportedByKind() {
-        AgentMetrics.operations(page, Optional.empty(), new PendingWork.Maintenance("words"));
+    void writeOperations_reportsPendingWorkByState() {
+        AgentMetrics.writeOperations(page, Optional.empty(), new PendingWork.Maintenance("words"));
 
-        assertEquals(1, read().value("etcd_agent_pending_work", "state", "maintenance"));
-        assertEquals(0, read().value("etcd_agent_pending_work", "state", "cleanup"));
-        assertEquals(0, read().value("etcd_agent_operation_running", "kind", "restart"));
+        assertEquals(1, parsePage().value("etcd_agent_pending_work", "state", "maintenance"));
+        assertEquals(0, parsePage().value("etcd_agent_pending_work", "state", "cleanup"));
+        assertEquals(0, parsePage().value("etcd_agent_operation_running", "kind", "restart"));
     }
 
     @Test
-    void measurementsAreReported() {
-        AgentMetrics.measurements(page, measured(List.of(etcd(OptionalDouble.empty())), 4096));
-        Exposition read = read();
+    void writeMeasurements_reportsEtcdMetrics() {
+        AgentMetrics.writeMeasurements(page, measurements(List.of(etcd(OptionalDouble.empty())), 4096));
+        Exposition exposition = parsePage();
 
-        assertEquals(1, read.value("etcd_agent_etcd_metrics_up"));
+        assertEquals(1, exposition.value("etcd_agent_etcd_metrics_up"));
         String fsync = "etcd_agent_etcd_wal_fsync_duration_seconds";
-        assertEquals(3, read.value(fsync + "_bucket", "le", "0.001"));
-        assertEquals(5, read.value(fsync + "_bucket", "le", "0.002"));
-        assertEquals(6, read.value(fsync + "_bucket", "le", "+Inf"));
-        assertEquals(6, read.value(fsync + "_count"));
-        assertEquals(0.75, read.value(fsync + "_sum"));
-        assertEquals(2, read.value("etcd_agent_etcd_leader_changes_seen_total"));
-        assertEquals(1, read.value("etcd_agent_etcd_slow_applies_total"));
-        assertEquals(List.of(), read.findAll("etcd_agent_etcd_proposals_failed_total"));
-        assertEquals(4096, read.value("etcd_agent_quota_bytes"));
+        assertEquals(3, exposition.value(fsync + "_bucket", "le", "0.001"));
+        assertEquals(5, exposition.value(fsync + "_bucket", "le", "0.002"));
+        assertEquals(6, exposition.value(fsync + "_bucket", "le", "+Inf"));
+        assertEquals(6, exposition.value(fsync + "_count"));
+        assertEquals(0.75, exposition.value(fsync + "_sum"));
+        assertEquals(2, exposition.value("etcd_agent_etcd_leader_changes_seen_total"));
+        assertEquals(1, exposition.value("etcd_agent_etcd_slow_applies_total"));
+        assertEquals(List.of(), exposition.findAll("etcd_agent_etcd_proposals_failed_total"));
+        assertEquals(4096, exposition.value("etcd_agent_quota_bytes"));
     }
 
     @Test
-    void failedMeasurementsAreLeftOut() {
-        AgentMetrics.measurements(page, measured(List.of(), -1));
-        Exposition read = read();
+    void writeMeasurements_failedMeasurements_areOmitted() {
+        AgentMetrics.writeMeasurements(page, measurements(List.of(), -1));
+        Exposition exposition = parsePage();
 
-        assertEquals(0, read.value("etcd_agent_etcd_metrics_up"));
-        assertFalse(read.families().contains("etcd_agent_etcd_wal_fsync_duration_seconds"));
-        assertEquals(List.of(), read.findAll("etcd_agent_quota_bytes"), "there is none");
-        assertEquals(1, read.findAll("etcd_agent_disk_free_bytes").size());
-        assertEquals(60, read.value("etcd_agent_disk_free_bytes", "path", "/var/lib/etcd"));
-        assertEquals(100, read.value("etcd_agent_disk_size_bytes", "path", "/var/lib/etcd"));
+        assertEquals(0, exposition.value("etcd_agent_etcd_metrics_up"));
+        assertFalse(exposition.families().contains("etcd_agent_etcd_wal_fsync_duration_seconds"));
+        assertEquals(List.of(), exposition.findAll("etcd_agent_quota_bytes"), "there is none");
+        assertEquals(1, exposition.findAll("etcd_agent_disk_free_bytes").size());
+        assertEquals(60, exposition.value("etcd_agent_disk_free_bytes", "path", "/var/lib/etcd"));
+        assertEquals(100, exposition.value("etcd_agent_disk_size_bytes", "path", "/var/lib/etcd"));
         String expiry = "etcd_agent_certificate_expiry_timestamp_seconds";
-        assertEquals(1, read.findAll(expiry).size());
-        assertEquals(1_800_000_000, read.value(expiry, "path", "/pki/own.pem"));
+        assertEquals(1, exposition.findAll(expiry).size());
+        assertEquals(1_800_000_000, exposition.value(expiry, "path", "/pki/own.pem"));
     }
 
     @Test
-    void unsignedNumbersOfEtcdStayPositive() {
+    void unsigned_negativeLong_returnsPositiveValue() {
         assertEquals(0x1p63, AgentMetrics.unsigned(Long.MIN_VALUE));
         assertEquals(7, AgentMetrics.unsigned(7));
         assertTrue(AgentMetrics.unsigned(-1) > 1.8e19);
     }
 
-    private Exposition read() {
+    private Exposition parsePage() {
         return Exposition.parse(page.text());
     }
 
     /** At the address of the second member, the first one answers. */
-    private static HealthObservation seen() {
+    private static HealthObservation observation() {
         return SampleCluster.of(1)
                 .learner(2)
                 .committed(100)
@@ -204,7 +205,7 @@ class AgentMetricsIT {
                 Optional.empty());
     }
 
-    private static OperationEvent ended() {
+    private static OperationEvent finishedEvent() {
         return new OperationEvent(
                 1, "now", 10, Samples.operation(OperationKind.RESTART, OperationState.SUCCEEDED, Phase.CLEANUP, ""));
     }
@@ -212,8 +213,8 @@ class AgentMetricsIT {
     private static EtcdMetrics etcd(OptionalDouble proposalsFailed) {
         return new EtcdMetrics(
                 0,
-                SPREAD,
-                SPREAD,
+                HISTOGRAM,
+                HISTOGRAM,
                 2,
                 OptionalDouble.empty(),
                 OptionalDouble.of(1),
@@ -221,8 +222,8 @@ class AgentMetricsIT {
                 proposalsFailed);
     }
 
-    private static NodeMeasurements measured(List<EtcdMetrics> etcd, long quota) {
-        CertificateInfo own = new CertificateInfo(
+    private static NodeMeasurements measurements(List<EtcdMetrics> etcd, long quota) {
+        CertificateInfo certificate = new CertificateInfo(
                 "CN=own", false, Instant.EPOCH, Instant.ofEpochSecond(1_800_000_000), List.of(), true, true);
         return new NodeMeasurements(
                 etcd,
@@ -232,7 +233,7 @@ class AgentMetricsIT {
                         new DiskSpace(Path.of("/var/lib/etcd"), 100, 60, Optional.empty()),
                         new DiskSpace(Path.of("/var/lib/wal"), 0, 0, Optional.of("stale handle"))),
                 List.of(
-                        new CertificateFile(Path.of("/pki/own.pem"), List.of(own), Optional.empty()),
+                        new CertificateFile(Path.of("/pki/own.pem"), List.of(certificate), Optional.empty()),
                         new CertificateFile(Path.of("/pki/lost.pem"), List.of(), Optional.of("no such file"))),
                 Optional.empty(),
                 0);

@@ -19,7 +19,7 @@ import org.junit.jupiter.api.Test;
 
 class EventCountersTest {
 
-    private static final String ENDED = "etcd_agent_operations_total";
+    private static final String OPERATIONS = "etcd_agent_operations_total";
     private static final String PHASES = "etcd_agent_operation_phase_duration_seconds";
     private static final String REFUSALS = "etcd_agent_gate_refusals_total";
 
@@ -27,21 +27,21 @@ class EventCountersTest {
     private final EventCounters counters = new EventCounters(clock::get);
 
     @Test
-    void everyKindOutcomeAndGateStartsAtZero() {
+    void writeTo_noEvents_reportsZeroForAllSeries() {
         Exposition page = page();
 
         assertEquals(
                 OperationKind.values().length * (OperationState.values().length - 1),
-                page.findAll(ENDED).size());
-        page.findAll(ENDED).forEach(sample -> assertEquals(0, sample.value()));
+                page.findAll(OPERATIONS).size());
+        page.findAll(OPERATIONS).forEach(sample -> assertEquals(0, sample.value()));
         for (String gate : List.of("caught-up", "data-unusable", "lock-free", "every-agent-present")) {
             assertEquals(0, page.value(REFUSALS, "gate", gate));
         }
     }
 
     @Test
-    void phaseLastsUntilTheNextPhaseOrTheEnd() {
-        Consumer<OperationEvent> operation = counters.accepted(OperationKind.RESTART);
+    void trackOperation_timesPhaseUntilNextPhaseOrEnd() {
+        Consumer<OperationEvent> operation = counters.trackOperation(OperationKind.RESTART);
         operation.accept(event(0, Phase.QUEUE, OperationState.RUNNING));
         operation.accept(event(1_000, Phase.QUEUE, OperationState.RUNNING));
         operation.accept(event(2_000, Phase.STOP, OperationState.RUNNING));
@@ -56,34 +56,34 @@ class EventCountersTest {
         assertEquals(0.2, page.value(PHASES + "_sum", "kind", "restart", "phase", "verify"));
         page.findAll(PHASES + "_count").forEach(sample -> assertEquals(1, sample.value(), sample::toString));
         assertEquals(3, page.findAll(PHASES + "_count").size());
-        assertEquals(1, page.value(ENDED, "kind", "restart", "outcome", "succeeded"));
+        assertEquals(1, page.value(OPERATIONS, "kind", "restart", "outcome", "succeeded"));
         assertEquals(
                 1,
-                page.findAll(ENDED).stream()
+                page.findAll(OPERATIONS).stream()
                         .mapToDouble(Exposition.Sample::value)
                         .sum());
     }
 
     @Test
-    void twoOperationsOfOneKindAreAddedUp() {
+    void trackOperation_sameKindTwice_accumulates() {
         for (int i = 0; i < 2; i++) {
-            Consumer<OperationEvent> operation = counters.accepted(OperationKind.STOP);
+            Consumer<OperationEvent> operation = counters.trackOperation(OperationKind.STOP);
             operation.accept(event(0, Phase.QUEUE, OperationState.RUNNING));
             operation.accept(event(700, Phase.CHECK, OperationState.FAILED));
         }
 
         Exposition page = page();
 
-        assertEquals(2, page.value(ENDED, "kind", "stop", "outcome", "failed"));
+        assertEquals(2, page.value(OPERATIONS, "kind", "stop", "outcome", "failed"));
         assertEquals(2, page.value(PHASES + "_count", "kind", "stop", "phase", "queue"));
         assertEquals(1.4, page.value(PHASES + "_sum", "kind", "stop", "phase", "queue"), 1e-9);
         assertEquals(0, page.value(REFUSALS, "gate", "no-alarm"));
     }
 
     @Test
-    void refusalsAreCountedBeforeAnOperationAndAtItsEnd() {
-        counters.refused(List.of(gate("no-alarm"), gate("caught-up")));
-        counters.accepted(OperationKind.RESTART)
+    void refusals_countRejectedRequestsAndRefusedOperations() {
+        counters.recordRefusals(List.of(gate("no-alarm"), gate("caught-up")));
+        counters.trackOperation(OperationKind.RESTART)
                 .accept(event(10, Phase.CHECK, OperationState.REFUSED, gate("no-alarm"), gate("one-of-tomorrow")));
 
         Exposition page = page();
@@ -91,51 +91,51 @@ class EventCountersTest {
         assertEquals(2, page.value(REFUSALS, "gate", "no-alarm"));
         assertEquals(1, page.value(REFUSALS, "gate", "caught-up"));
         assertEquals(1, page.value(REFUSALS, "gate", "one-of-tomorrow"));
-        assertEquals(1, page.value(ENDED, "kind", "restart", "outcome", "refused"));
+        assertEquals(1, page.value(OPERATIONS, "kind", "restart", "outcome", "refused"));
     }
 
     @Test
-    void waitingAndHoldingTheLockAreMeasuredSeparately() {
-        RestartLock.Listener claim = counters.lock().get();
-        pass(100);
-        assertEquals(0, now("waiting"));
+    void lockListener_timesWaitingAndHoldingSeparately() {
+        RestartLock.Listener claim = counters.lockListenerFactory().get();
+        advanceClock(100);
+        assertEquals(0, lockSeconds("waiting"));
         claim.onWaiting();
-        pass(3);
-        assertEquals(3, now("waiting"));
-        assertEquals(0, now("held"));
+        advanceClock(3);
+        assertEquals(3, lockSeconds("waiting"));
+        assertEquals(0, lockSeconds("held"));
 
         claim.onAcquired();
-        pass(7);
-        assertEquals(0, now("waiting"));
-        assertEquals(7, now("held"));
+        advanceClock(7);
+        assertEquals(0, lockSeconds("waiting"));
+        assertEquals(7, lockSeconds("held"));
 
         claim.onReleased();
-        pass(1);
-        assertEquals(0, now("waiting"));
-        assertEquals(0, now("held"));
+        advanceClock(1);
+        assertEquals(0, lockSeconds("waiting"));
+        assertEquals(0, lockSeconds("held"));
     }
 
     @Test
-    void longestHeldClaimIsReported() {
-        RestartLock.Listener first = counters.lock().get();
+    void lockListener_severalClaims_reportsLongest() {
+        RestartLock.Listener first = counters.lockListenerFactory().get();
         first.onWaiting();
         first.onAcquired();
-        pass(10);
-        RestartLock.Listener second = counters.lock().get();
+        advanceClock(10);
+        RestartLock.Listener second = counters.lockListenerFactory().get();
         second.onWaiting();
-        pass(5);
+        advanceClock(5);
 
-        assertEquals(15, now("held"));
-        assertEquals(5, now("waiting"));
+        assertEquals(15, lockSeconds("held"));
+        assertEquals(5, lockSeconds("waiting"));
         first.onReleased();
-        assertEquals(0, now("held"));
-        assertEquals(5, now("waiting"));
+        assertEquals(0, lockSeconds("held"));
+        assertEquals(5, lockSeconds("waiting"));
     }
 
     @Test
-    void durationCountsInEveryBucketWithAtLeastItsSize() {
+    void trackOperation_histogramBucketsAreCumulative() {
         for (int millis : new int[] {50, 100, 101, 2_500, 400_000}) {
-            counters.accepted(OperationKind.RESTART).accept(event(millis, Phase.QUEUE, OperationState.CANCELED));
+            counters.trackOperation(OperationKind.RESTART).accept(event(millis, Phase.QUEUE, OperationState.CANCELED));
         }
 
         Exposition page = page();
@@ -151,12 +151,12 @@ class EventCountersTest {
         assertEquals(402.751, page.value(PHASES + "_sum"), 1e-9);
     }
 
-    private void pass(long seconds) {
+    private void advanceClock(long seconds) {
         clock.addAndGet(Duration.ofSeconds(seconds).toNanos());
     }
 
-    private double now(String what) {
-        return page().value("etcd_agent_lock_" + what + "_seconds");
+    private double lockSeconds(String state) {
+        return page().value("etcd_agent_lock_" + state + "_seconds");
     }
 
     private Exposition page() {

@@ -20,7 +20,7 @@ class PrometheusTextIT {
     private final PrometheusText page = new PrometheusText();
 
     @Test
-    void labelsWithAnyTextCanBeParsed() {
+    void put_specialCharactersInLabel_areEscaped() {
         List<String> names = List.of(
                 "",
                 "plain",
@@ -34,23 +34,23 @@ class PrometheusTextIT {
                 "tab\tand return\r");
         names.forEach(name -> page.put(LEADER, true, name, "1f"));
         assertEquals("", Promtool.complaintsAbout(page.text()));
-        Exposition read = Exposition.parse(page.text());
-        assertEquals(names.size(), read.samples().size());
-        names.forEach(name -> assertEquals(1, read.value(LEADER, "member", name, "member_id", "1f")));
+        Exposition exposition = Exposition.parse(page.text());
+        assertEquals(names.size(), exposition.samples().size());
+        names.forEach(name -> assertEquals(1, exposition.value(LEADER, "member", name, "member_id", "1f")));
     }
 
     @Test
-    void longLabelIsCut() {
+    void put_longLabel_isTruncated() {
         page.put(LEADER, true, "y".repeat(100_000), "2f");
 
-        Exposition read = Exposition.parse(page.text());
+        Exposition exposition = Exposition.parse(page.text());
 
-        assertEquals(1, read.value(LEADER, "member", "y".repeat(PrometheusText.LONGEST_LABEL)));
+        assertEquals(1, exposition.value(LEADER, "member", "y".repeat(PrometheusText.MAX_LABEL_LENGTH)));
     }
 
     @Test
-    void seriesIsWrittenOnceHoweverOftenItIsAdded() {
-        String path = "/" + "x".repeat(PrometheusText.LONGEST_LABEL);
+    void put_duplicateSeries_keepsFirst() {
+        String path = "/" + "x".repeat(PrometheusText.MAX_LABEL_LENGTH);
         page.put("etcd_agent_certificate_expiry_timestamp_seconds", 1, path + "/a.pem");
         page.put("etcd_agent_certificate_expiry_timestamp_seconds", 2, path + "/b.pem");
 
@@ -58,22 +58,22 @@ class PrometheusTextIT {
     }
 
     @Test
-    void numberOfSeriesIsLimited() {
-        IntStream.range(0, 10 * PrometheusText.MOST_SERIES).forEach(i -> page.put(LEADER, true, "a member", "" + i));
+    void put_tooManySeries_dropsExcess() {
+        IntStream.range(0, 10 * PrometheusText.MAX_SERIES).forEach(i -> page.put(LEADER, true, "a member", "" + i));
 
         assertEquals(
-                PrometheusText.MOST_SERIES,
+                PrometheusText.MAX_SERIES,
                 Exposition.parse(page.text()).findAll(LEADER).size());
     }
 
     @Test
-    void metricThatIsNotInTheTableIsRejected() {
+    void put_undeclaredMetricOrLabels_throws() {
         assertThrows(IllegalArgumentException.class, () -> page.put(LEADER, true, "a member"));
         assertThrows(IllegalArgumentException.class, () -> page.put("etcd_agent_members", 1));
     }
 
     @Test
-    void metricWithoutValuesIsLeftOut() {
+    void text_metricWithoutSamples_isOmitted() {
         page.put("etcd_agent_build_info", 1, "1.0");
 
         assertFalse(page.text().contains("etcd_agent_node_info"));
@@ -89,9 +89,9 @@ class PrometheusTextIT {
         "1764237600.25, 1.76423760025E9",
         "NaN, NaN"
     })
-    void numbersAreWrittenAsPrometheusReadsThem(double value, String written) {
+    void text_formatsNumbersForPrometheus(double value, String expected) {
         page.put("etcd_agent_quota_bytes", value);
 
-        assertTrue(page.text().endsWith("\netcd_agent_quota_bytes " + written + "\n"), page.text());
+        assertTrue(page.text().endsWith("\netcd_agent_quota_bytes " + expected + "\n"), page.text());
     }
 }

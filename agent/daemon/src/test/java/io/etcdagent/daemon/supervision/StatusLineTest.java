@@ -25,7 +25,7 @@ class StatusLineTest {
     private final HealthReport healthy = report(Verdict.HEALTHY, "active", "running");
 
     @Test
-    void showsTheClusterAndTheUnit() {
+    void of_showsHealthAndUnitState() {
         assertEquals("healthy; etcd.service active", line(healthy));
         assertEquals(
                 "UNAVAILABLE: No leader.; etcd.service active",
@@ -37,7 +37,7 @@ class StatusLineTest {
     }
 
     @Test
-    void aFindingAboutThisNodeAloneIsNotHiddenByAHealthyCluster() {
+    void of_degradedNodeInHealthyCluster_showsNodeVerdict() {
         NodeHealth node = Samples.node(Verdict.DEGRADED, healthy.node().unit(), Duration.ZERO, false);
 
         String line = line(new HealthReport(healthy.cluster(), List.of(), node, null, null));
@@ -46,7 +46,7 @@ class StatusLineTest {
     }
 
     @Test
-    void showsOnlyTheRunningOperation() {
+    void of_runningOperation_showsOnlyOperation() {
         OperationView operation =
                 Samples.operation(OperationKind.RESTART, OperationState.RUNNING, Phase.VERIFY, "waiting for settled");
 
@@ -56,29 +56,29 @@ class StatusLineTest {
     }
 
     @Test
-    void whatAnEarlierOperationLeftComesFirstAndStaysOneLine() {
+    void of_pendingWork_comesFirstOnOneLine() {
         assertEquals(
                 "node1 is kept down READY=1; healthy; etcd.service active",
                 StatusLine.of(healthy, Optional.empty(), "node1 is kept down\nREADY=1"));
     }
 
     @Test
-    void aLongReasonLeavesRoomForTheUnit() {
+    void of_longReason_truncatesReason() {
         assertEquals(
                 "degraded: " + "x".repeat(97) + "...; etcd.service active",
                 line(report(Verdict.DEGRADED, "active", "running", "x".repeat(1000))));
     }
 
     @Test
-    void isNeverLongerThanAWideTerminal() {
-        String words = StatusLine.of(healthy, Optional.empty(), "x".repeat(1000));
+    void of_longLine_truncatesLine() {
+        String line = StatusLine.of(healthy, Optional.empty(), "x".repeat(1000));
 
-        assertEquals(240, words.length());
-        assertTrue(words.endsWith("..."));
+        assertEquals(240, line.length());
+        assertTrue(line.endsWith("..."));
     }
 
     @Test
-    void showsTheAgeOfAnOldCheckInsteadOfItsVerdict() {
+    void of_staleCheck_showsAgeInsteadOfVerdict() {
         NodeHealth stale = node(healthy.node().unit(), Duration.ofMinutes(7));
 
         assertEquals(
@@ -87,7 +87,7 @@ class StatusLineTest {
     }
 
     @Test
-    void showsTheRolloutOnEveryNode() {
+    void of_rollout_showsRollout() {
         RolloutView rollout = Samples.rollout(RolloutState.PAUSED);
 
         assertEquals(
@@ -99,8 +99,8 @@ class StatusLineTest {
         return StatusLine.of(health, Optional.empty(), "");
     }
 
-    private static HealthReport report(Verdict verdict, String state, String sub, String... reasons) {
-        UnitView unit = new UnitView("etcd.service", "systemd", state, sub, "run", Samples.TIME, 42, "success");
+    private static HealthReport report(Verdict verdict, String state, String subState, String... reasons) {
+        UnitView unit = new UnitView("etcd.service", "systemd", state, subState, "run", Samples.TIME, 42, "success");
         return new HealthReport(
                 new ClusterHealth("c1", verdict, List.of(reasons)), List.of(), node(unit, Duration.ZERO), null, null);
     }

@@ -21,18 +21,18 @@ import org.junit.jupiter.api.io.TempDir;
 
 class SystemdNotifierTest {
 
-    private final EventLoopGroup loops = new MultiThreadIoEventLoopGroup(1, EpollIoHandler.newFactory());
+    private final EventLoopGroup eventLoopGroup = new MultiThreadIoEventLoopGroup(1, EpollIoHandler.newFactory());
 
     @TempDir
     Path directory;
 
     @AfterEach
-    void endLoops() {
-        loops.shutdownGracefully(0, 1, TimeUnit.SECONDS).syncUninterruptibly();
+    void shutDownEventLoops() {
+        eventLoopGroup.shutdownGracefully(0, 1, TimeUnit.SECONDS).syncUninterruptibly();
     }
 
     @Test
-    void readsWhatSystemdMeansForThisProcess() {
+    void environment_enablesWatchdogOnlyForMatchingPid() {
         Map<String, String> variables = new HashMap<>(
                 Map.of("NOTIFY_SOCKET", "/run/systemd/notify", "WATCHDOG_USEC", "60000000", "WATCHDOG_PID", "42"));
         Optional<String> socket = Optional.of("/run/systemd/notify");
@@ -47,28 +47,28 @@ class SystemdNotifierTest {
     }
 
     @Test
-    void tellsASupervisorThatListensOnAnAbstractName() {
+    void send_abstractSocket_delivers() {
         try (TestSupervisor supervisor = new TestSupervisor("@etcd-agent-test-" + directory.getFileName())) {
-            new SystemdNotifier(supervisor.address(), loops).send("WATCHDOG=1");
+            new SystemdNotifier(supervisor.address(), eventLoopGroup).send("WATCHDOG=1");
 
             supervisor.awaitLine("WATCHDOG=1");
         }
     }
 
     @Test
-    void goesOnWhenTheSupervisorWasAwayInBetween() throws Exception {
+    void send_supervisorRestarted_delivers() throws Exception {
         Path socket = directory.resolve("notify");
-        SystemdNotifier notify = new SystemdNotifier(socket.toString(), loops);
+        SystemdNotifier notifier = new SystemdNotifier(socket.toString(), eventLoopGroup);
         try (TestSupervisor first = new TestSupervisor(socket.toString())) {
-            notify.send("READY=1\nSTATUS=grüß dich");
+            notifier.send("READY=1\nSTATUS=grüß dich");
             first.awaitLine("STATUS=grüß dich");
             assertEquals(List.of("READY=1", "STATUS=grüß dich"), first.lines());
         }
         Files.deleteIfExists(socket);
-        notify.send("STATUS=nobody hears this");
+        notifier.send("STATUS=nobody hears this");
 
         try (TestSupervisor second = new TestSupervisor(socket.toString())) {
-            notify.send("WATCHDOG=1");
+            notifier.send("WATCHDOG=1");
             second.awaitLine("WATCHDOG=1");
         }
     }

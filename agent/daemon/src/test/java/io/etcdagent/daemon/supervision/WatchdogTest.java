@@ -22,25 +22,25 @@ import org.junit.jupiter.api.Test;
 /** The tests trigger each check themselves, and block the threads of the event loop and the workers. */
 class WatchdogTest {
 
-    private static final Duration SOON = Duration.ofSeconds(30);
-    private static final Duration TIMEOUT = Duration.ofSeconds(60);
-    private static final Duration LIMIT = Duration.ofSeconds(45);
-    private static final String SIGN = "WATCHDOG=1";
+    private static final Duration AWAIT_TIMEOUT = Duration.ofSeconds(30);
+    private static final Duration WATCHDOG_TIMEOUT = Duration.ofSeconds(60);
+    private static final Duration STALL_TIMEOUT = Duration.ofSeconds(45);
+    private static final String KEEP_ALIVE = "WATCHDOG=1";
 
     private final AtomicLong now = new AtomicLong(Long.MAX_VALUE);
     private final CountDownLatch released = new CountDownLatch(1);
     private final ThreadPoolExecutor eventLoop = pool(1, 100);
     private final ThreadPoolExecutor workers = pool(2, 2);
-    private final List<String> told = new ArrayList<>();
-    private Duration silence = Duration.ZERO;
+    private final List<String> notifications = new ArrayList<>();
+    private Duration timeSinceProgress = Duration.ZERO;
     private String status = "healthy";
     private final Watchdog watchdog = new Watchdog(
-            told::add,
-            Optional.of(TIMEOUT),
+            notifications::add,
+            Optional.of(WATCHDOG_TIMEOUT),
             eventLoop,
             workers,
-            LIMIT,
-            Map.of("health", () -> silence),
+            STALL_TIMEOUT,
+            Map.of("health", () -> timeSinceProgress),
             this::status,
             new TestTime(now::get));
 
@@ -52,126 +52,128 @@ class WatchdogTest {
     }
 
     @AfterEach
-    void end() {
+    void tearDown() {
         released.countDown();
         eventLoop.shutdownNow();
         workers.shutdownNow();
     }
 
     @Test
-    void isReadyOnceTheEventLoopAndAWorkerHaveDoneSomething() {
+    void poll_sendsReadyOnceEventLoopAndWorkerRespond() {
         occupy(workers, 2);
-        watchdog.look();
-        Await.until("the event loop has answered", SOON, () -> eventLoop.getCompletedTaskCount() == 1);
-        watchdog.look();
-        assertFalse(told.contains("READY=1"), told.toString());
+        watchdog.poll();
+        Await.until("the event loop has answered", AWAIT_TIMEOUT, () -> eventLoop.getCompletedTaskCount() == 1);
+        watchdog.poll();
+        assertFalse(notifications.contains("READY=1"), notifications.toString());
 
         released.countDown();
-        Await.until("it is ready", SOON, () -> {
-            watchdog.look();
-            return told.contains("READY=1");
+        Await.until("it is ready", AWAIT_TIMEOUT, () -> {
+            watchdog.poll();
+            return notifications.contains("READY=1");
         });
-        watchdog.look();
-        assertEquals(1, told.stream().filter("READY=1"::equals).count());
+        watchdog.poll();
+        assertEquals(1, notifications.stream().filter("READY=1"::equals).count());
     }
 
     @Test
-    void aSignIsGivenAtOnceAndThenAfterEachHalfOfTheTimeout() {
-        assertEquals(1, signs());
-        assertEquals(0, signs());
+    void poll_sendsKeepAliveEveryHalfTimeout() {
+        assertEquals(1, pollAndCountKeepAlives());
+        assertEquals(0, pollAndCountKeepAlives());
 
-        now.addAndGet(TIMEOUT.dividedBy(2).toNanos() - 1);
-        assertEquals(0, signs());
+        now.addAndGet(WATCHDOG_TIMEOUT.dividedBy(2).toNanos() - 1);
+        assertEquals(0, pollAndCountKeepAlives());
         now.incrementAndGet();
-        assertEquals(1, signs());
-        assertEquals(0, signs());
+        assertEquals(1, pollAndCountKeepAlives());
+        assertEquals(0, pollAndCountKeepAlives());
     }
 
     @Test
-    void stuckLoopStopsTheSignsUntilItContinues() {
-        silence = LIMIT.plusNanos(1);
-        assertEquals(0, signs());
+    void poll_stuckLoop_suspendsKeepAlives() {
+        timeSinceProgress = STALL_TIMEOUT.plusNanos(1);
+        assertEquals(0, pollAndCountKeepAlives());
 
-        silence = LIMIT;
-        assertEquals(1, signs());
+        timeSinceProgress = STALL_TIMEOUT;
+        assertEquals(1, pollAndCountKeepAlives());
     }
 
     @Test
-    void stuckEventLoopStopsThem() {
+    void poll_stuckEventLoop_suspendsKeepAlives() {
         occupy(eventLoop, 1);
         assertStuckUntilReleased(workers);
     }
 
     @Test
-    void workersThatAreAllStuckStopThem() {
+    void poll_allWorkersStuck_suspendsKeepAlives() {
         occupy(workers, 2);
         assertStuckUntilReleased(eventLoop);
     }
 
     @Test
-    void stuckWorkersWithAFullQueueStopThemToo() {
+    void poll_workersStuckWithFullQueue_suspendsKeepAlives() {
         occupy(workers, 4);
         assertStuckUntilReleased(eventLoop);
     }
 
     @Test
-    void oneWorkerThatMakesProgressIsEnough() {
-        CountDownLatch one = new CountDownLatch(1);
+    void poll_oneWorkerProgresses_resumesKeepAlives() {
+        CountDownLatch releaseOne = new CountDownLatch(1);
         occupy(workers, 1);
-        workers.execute(() -> awaitQuietly(one));
-        Await.until("both work", SOON, () -> workers.getActiveCount() == 2);
+        workers.execute(() -> awaitQuietly(releaseOne));
+        Await.until("both work", AWAIT_TIMEOUT, () -> workers.getActiveCount() == 2);
         // The probe waits behind them in the queue, as any request would.
         occupy(workers, 2);
-        letTimePass(eventLoop);
-        assertEquals(0, signs());
+        exceedStallTimeout(eventLoop);
+        assertEquals(0, pollAndCountKeepAlives());
 
-        one.countDown();
-        Await.until("it gives signs again", SOON, () -> signs() == 1);
+        releaseOne.countDown();
+        Await.until("it gives signs again", AWAIT_TIMEOUT, () -> pollAndCountKeepAlives() == 1);
     }
 
     @Test
-    void statusIsSentWhenItChangesAndAnErrorInItStopsNoSigns() {
-        watchdog.look();
-        watchdog.look();
+    void poll_statusSupplierFails_stillSendsKeepAlive() {
+        watchdog.poll();
+        watchdog.poll();
         status = "degraded";
-        watchdog.look();
+        watchdog.poll();
         status = "";
-        now.addAndGet(TIMEOUT.dividedBy(2).toNanos());
-        assertThrows(IllegalStateException.class, watchdog::look);
+        now.addAndGet(WATCHDOG_TIMEOUT.dividedBy(2).toNanos());
+        assertThrows(IllegalStateException.class, watchdog::poll);
 
-        assertEquals(2, told.stream().filter(SIGN::equals).count());
+        assertEquals(2, notifications.stream().filter(KEEP_ALIVE::equals).count());
         assertEquals(
                 List.of("STATUS=healthy", "STATUS=degraded"),
-                told.stream().filter(line -> line.startsWith("STATUS=")).toList());
+                notifications.stream()
+                        .filter(line -> line.startsWith("STATUS="))
+                        .toList());
     }
 
-    private void assertStuckUntilReleased(ThreadPoolExecutor other) {
-        letTimePass(other);
-        assertEquals(0, signs());
+    private void assertStuckUntilReleased(ThreadPoolExecutor healthyExecutor) {
+        exceedStallTimeout(healthyExecutor);
+        assertEquals(0, pollAndCountKeepAlives());
 
         released.countDown();
-        Await.until("it gives signs again", SOON, () -> signs() == 1);
+        Await.until("it gives signs again", AWAIT_TIMEOUT, () -> pollAndCountKeepAlives() == 1);
     }
 
     /**
      * Lets more time pass than a thread may make no progress.
      *
-     * @param working an executor that makes progress after that
+     * @param healthyExecutor an executor that makes progress after that
      */
-    private void letTimePass(ThreadPoolExecutor working) {
-        watchdog.look();
-        now.addAndGet(TIMEOUT.toNanos());
+    private void exceedStallTimeout(ThreadPoolExecutor healthyExecutor) {
+        watchdog.poll();
+        now.addAndGet(WATCHDOG_TIMEOUT.toNanos());
         // At most one of these tasks is from the check before.
-        Await.until("the other answers", SOON, () -> {
-            watchdog.look();
-            return working.getCompletedTaskCount() > 1;
+        Await.until("the other answers", AWAIT_TIMEOUT, () -> {
+            watchdog.poll();
+            return healthyExecutor.getCompletedTaskCount() > 1;
         });
     }
 
-    private long signs() {
-        told.clear();
-        watchdog.look();
-        return told.stream().filter(SIGN::equals).count();
+    private long pollAndCountKeepAlives() {
+        notifications.clear();
+        watchdog.poll();
+        return notifications.stream().filter(KEEP_ALIVE::equals).count();
     }
 
     private void occupy(ThreadPoolExecutor pool, int tasks) {
@@ -188,7 +190,7 @@ class WatchdogTest {
         }
     }
 
-    private static ThreadPoolExecutor pool(int threads, int queue) {
-        return new ThreadPoolExecutor(threads, threads, 0, TimeUnit.SECONDS, new ArrayBlockingQueue<>(queue));
+    private static ThreadPoolExecutor pool(int threads, int queueCapacity) {
+        return new ThreadPoolExecutor(threads, threads, 0, TimeUnit.SECONDS, new ArrayBlockingQueue<>(queueCapacity));
     }
 }

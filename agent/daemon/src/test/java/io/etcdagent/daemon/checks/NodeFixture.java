@@ -18,7 +18,7 @@ import java.util.OptionalDouble;
 import java.util.OptionalLong;
 
 /** A node in a healthy cluster of three, except for what a test changes. */
-final class SeenNode {
+final class NodeFixture {
 
     static final long MIB = 1L << 20;
 
@@ -30,16 +30,16 @@ final class SeenNode {
     private final List<EtcdMetrics> metrics = new ArrayList<>();
     private Histogram fsyncs = histogram(1000, 0);
     private Histogram commits = histogram(1000, 0);
-    private double leadersBefore = 1;
-    private double leadersNow = 1;
+    private double leaderChangesBefore = 1;
+    private double leaderChangesNow = 1;
     private OptionalLong quota = OptionalLong.of(2048 * MIB);
-    private ProcessFacts process = new ProcessFacts("/usr/bin/etcd", 100, 1024);
+    private ProcessStats process = new ProcessStats("/usr/bin/etcd", 100, 1024);
     private Optional<String> failure = Optional.empty();
     private Duration age = Duration.ofSeconds(10);
     private boolean measured = true;
     private boolean readOnce;
 
-    SeenNode() {
+    NodeFixture() {
         for (int number = 1; number <= 3; number++) {
             backend(number, 20 * MIB, 15 * MIB);
         }
@@ -47,109 +47,109 @@ final class SeenNode {
     }
 
     /** The size of a member's backend, and how much of it is in use. */
-    SeenNode backend(int number, long size, long inUse) {
+    NodeFixture backend(int number, long size, long inUse) {
         cluster.backend(number, size, inUse);
         return this;
     }
 
-    SeenNode learner(int number) {
+    NodeFixture learner(int number) {
         cluster.learner(number);
         return this;
     }
 
     /** All other members have applied everything that was committed. */
-    SeenNode applied(int number, long committed, long applied) {
+    NodeFixture applied(int number, long committed, long applied) {
         cluster.committed(committed).applied(number, applied);
         return this;
     }
 
-    SeenNode disk(long total, long free) {
+    NodeFixture disk(long total, long free) {
         disks.add(new DiskSpace(Path.of("/var/lib/etcd"), total, free, Optional.empty()));
         return this;
     }
 
-    SeenNode unreadableDisk() {
+    NodeFixture unreadableDisk() {
         disks.add(new DiskSpace(Path.of("/var/lib/wal"), 0, 0, Optional.of("stale handle")));
         return this;
     }
 
     /** A certificate and its intermediate authorities, and how long each is still valid. */
-    SeenNode certificate(String name, Duration... left) {
-        return file(name, false, left);
+    NodeFixture certificate(String name, Duration... validities) {
+        return file(name, false, validities);
     }
 
-    SeenNode authorities(String name, Duration... left) {
-        return file(name, true, left);
+    NodeFixture authorities(String name, Duration... validities) {
+        return file(name, true, validities);
     }
 
-    private SeenNode file(String name, boolean authorities, Duration... left) {
-        List<CertificateInfo> found = new ArrayList<>();
-        for (Duration each : left) {
-            found.add(new CertificateInfo(
-                    "CN=" + found.size(), authorities, Instant.EPOCH, NOW.plus(each), List.of(), true, true));
+    private NodeFixture file(String name, boolean authorities, Duration... validities) {
+        List<CertificateInfo> infos = new ArrayList<>();
+        for (Duration validity : validities) {
+            infos.add(new CertificateInfo(
+                    "CN=" + infos.size(), authorities, Instant.EPOCH, NOW.plus(validity), List.of(), true, true));
         }
-        certificates.add(new CertificateFile(Path.of("/pki", name), found, Optional.empty()));
+        certificates.add(new CertificateFile(Path.of("/pki", name), infos, Optional.empty()));
         return this;
     }
 
-    SeenNode unreadableCertificate(String name) {
+    NodeFixture unreadableCertificate(String name) {
         Path file = Path.of("/pki", name);
         certificates.add(new CertificateFile(file, List.of(), Optional.of(file + " is gone")));
         return this;
     }
 
     /** How many in the last five minutes took 2 ms, and how many 200 ms. */
-    SeenNode fsyncs(long fast, long slow) {
+    NodeFixture fsyncs(long fast, long slow) {
         fsyncs = histogram(fast, slow);
         return this;
     }
 
     /** How many in the last five minutes took 2 ms, and how many 200 ms. */
-    SeenNode commits(long fast, long slow) {
+    NodeFixture commits(long fast, long slow) {
         commits = histogram(fast, slow);
         return this;
     }
 
     /** How many leader changes etcd had seen an hour ago, and now. */
-    SeenNode leaders(double before, double now) {
-        leadersBefore = before;
-        leadersNow = now;
+    NodeFixture leaderChanges(double before, double now) {
+        leaderChangesBefore = before;
+        leaderChangesNow = now;
         return this;
     }
 
-    SeenNode withoutMetrics() {
+    NodeFixture withoutMetrics() {
         failure = Optional.of("no answer");
         quota = OptionalLong.empty();
         return this;
     }
 
-    SeenNode justStarted() {
+    NodeFixture justStarted() {
         readOnce = true;
         return this;
     }
 
-    SeenNode quota(long bytes) {
+    NodeFixture quota(long bytes) {
         quota = OptionalLong.of(bytes);
         return this;
     }
 
-    SeenNode program(String path) {
-        process = new ProcessFacts(path, process.openFiles(), process.mostOpenFiles());
+    NodeFixture program(String path) {
+        process = new ProcessStats(path, process.openFiles(), process.maxOpenFiles());
         return this;
     }
 
     /** The limit is 1024. */
-    SeenNode openFiles(int now) {
-        process = new ProcessFacts(process.program(), now, process.mostOpenFiles());
+    NodeFixture openFiles(int count) {
+        process = new ProcessStats(process.executable(), count, process.maxOpenFiles());
         return this;
     }
 
-    SeenNode measured(Duration ago) {
-        age = ago;
+    NodeFixture measuredAgo(Duration measurementAge) {
+        age = measurementAge;
         return this;
     }
 
-    SeenNode neverMeasured() {
+    NodeFixture neverMeasured() {
         measured = false;
         return this;
     }
@@ -162,7 +162,7 @@ final class SeenNode {
     }
 
     List<CheckView> checks() {
-        return checks(Check.thresholds(check -> check.threshold(check.defaultThreshold())));
+        return checks(Check.thresholds(check -> check.parseThreshold(check.defaultThreshold())));
     }
 
     List<CheckView> checks(Map<Check, Double> thresholds) {
@@ -175,10 +175,10 @@ final class SeenNode {
         Duration hour = Duration.ofHours(1);
         metrics.clear();
         if (!readOnce) {
-            metrics.add(metrics(Duration.ZERO, histogram(0, 7), histogram(0, 7), leadersBefore));
-            metrics.add(metrics(hour.minusMinutes(5), histogram(0, 0), histogram(0, 0), leadersNow));
+            metrics.add(metrics(Duration.ZERO, histogram(0, 7), histogram(0, 7), leaderChangesBefore));
+            metrics.add(metrics(hour.minusMinutes(5), histogram(0, 0), histogram(0, 0), leaderChangesNow));
         }
-        metrics.add(metrics(hour, fsyncs, commits, leadersNow));
+        metrics.add(metrics(hour, fsyncs, commits, leaderChangesNow));
         return new NodeMeasurements(
                 failure.isPresent() ? List.of() : metrics,
                 failure,
@@ -189,9 +189,9 @@ final class SeenNode {
                 0);
     }
 
-    private static EtcdMetrics metrics(Duration at, Histogram fsyncs, Histogram commits, double leaders) {
-        OptionalDouble none = OptionalDouble.empty();
-        return new EtcdMetrics(at.toNanos(), fsyncs, commits, leaders, none, none, none, none);
+    private static EtcdMetrics metrics(Duration timestamp, Histogram fsyncs, Histogram commits, double leaderChanges) {
+        OptionalDouble absent = OptionalDouble.empty();
+        return new EtcdMetrics(timestamp.toNanos(), fsyncs, commits, leaderChanges, absent, absent, absent, absent);
     }
 
     private static Histogram histogram(long fast, long slow) {
