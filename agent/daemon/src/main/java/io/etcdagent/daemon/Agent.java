@@ -310,7 +310,7 @@ final class Agent implements AutoCloseable {
                 new BackupFiles(
                         config.backups().directory(),
                         identity.host(),
-                        config.backups().keep(),
+                        config.backups().retention(),
                         time),
                 platform.backupSteps(config, state, time),
                 etcd::named,
@@ -362,7 +362,7 @@ final class Agent implements AutoCloseable {
                 new DataApi(new DataReader(etcd.throughLocal(), etcd::named)),
                 new RollbackAcceptance(dependencies, otherClusters, rollbacks, rollouts::abortActive)::accept,
                 backups::view,
-                backups::begin,
+                backups::submit,
                 metrics::render);
         routes = new AgentRoutes(api).routes();
         tlsListener = config.remote().map(found -> new TlsListener(found, routes, threads.inspectors, time));
@@ -385,7 +385,7 @@ final class Agent implements AutoCloseable {
         Map<String, Supplier<Duration>> silences = Map.of(
                 "health", () -> health.timeSinceProgress().minus(config.healthInterval()),
                 "operation", operations::timeSinceProgress,
-                "rollout", rollouts::silence,
+                "rollout", rollouts::timeSinceProgress,
                 "registry", registry::timeSinceProgress);
         return systemd.socket()
                 .map(socket -> new Watchdog(
@@ -495,7 +495,7 @@ final class Agent implements AutoCloseable {
                         tls.flatMap(ClientTls::error).map(fault -> "The TLS files cannot be used: " + fault + "."),
                         tlsListener.flatMap(TlsListener::error),
                         // An agent that cannot read the rollout takes no part in it, and operators must know that.
-                        rollouts.notUnderstood().map(why -> "This agent ignores the rollout: " + why + "."))
+                        rollouts.formatError().map(why -> "This agent ignores the rollout: " + why + "."))
                 .flatMap(Optional::stream)
                 .toList();
     }

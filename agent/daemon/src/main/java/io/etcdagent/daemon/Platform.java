@@ -1,6 +1,6 @@
 package io.etcdagent.daemon;
 
-import io.etcdagent.daemon.backup.BackupSteps;
+import io.etcdagent.daemon.backup.BackupHooks;
 import io.etcdagent.daemon.checks.NodeMonitor;
 import io.etcdagent.daemon.cluster.UnitHistory;
 import io.etcdagent.daemon.config.AgentConfig;
@@ -88,8 +88,8 @@ class Platform {
     }
 
     /** Returns the hooks that run after each backup. */
-    BackupSteps backupSteps(AgentConfig config, StateDirectory state, Time time) throws UnitException {
-        return new BackupSteps(HookType.BACKUP.directory(), new SystemdHooks(HookType.BACKUP, config.unit()), time);
+    BackupHooks backupSteps(AgentConfig config, StateDirectory state, Time time) throws UnitException {
+        return new BackupHooks(HookType.BACKUP.directory(), new SystemdHooks(HookType.BACKUP, config.unit()), time);
     }
 
     /** Returns the directories that are searched for etcd's binaries. */
@@ -127,6 +127,6 @@ class Platform {
 
     /** How long a member waits for a closed gate when its turn in a rollout has come. */
     Duration rolloutPatience() {
-        return Rollouts.PATIENCE;
+        return Rollouts.DEFAULT_GATE_TIMEOUT;
     }
 }

@@ -1,6 +1,6 @@
 package io.etcdagent.daemon;
 
-import io.etcdagent.daemon.backup.BackupSteps;
+import io.etcdagent.daemon.backup.BackupHooks;
 import io.etcdagent.daemon.cluster.UnitHistory;
 import io.etcdagent.daemon.config.AgentConfig;
 import io.etcdagent.daemon.config.Setting;
@@ -121,10 +121,10 @@ class ChildProcessPlatform extends Platform {
     }
 
     @Override
-    BackupSteps backupSteps(AgentConfig config, StateDirectory state, Time time) throws UnitException {
+    BackupHooks backupSteps(AgentConfig config, StateDirectory state, Time time) throws UnitException {
         Path hookDirectory = directory.resolve("backup.d");
         // A separate state directory keeps backup hooks and restart hooks from interfering with each other.
-        return new BackupSteps(
+        return new BackupHooks(
                 hookDirectory,
                 new DirectBetweenSteps(hookDirectory, state.path().resolve("backup-steps")),
                 time);

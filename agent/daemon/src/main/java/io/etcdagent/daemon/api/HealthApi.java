@@ -187,7 +187,7 @@ public final class HealthApi implements AgentApi.Health {
                 operations.current().orElse(null),
                 report.disruption(),
                 report.rollout(),
-                Stream.of(operations.pendingWork().words(), rollouts.trouble())
+                Stream.of(operations.pendingWork().words(), rollouts.lastError())
                         .filter(warning -> !warning.isEmpty())
                         .findFirst()
                         .orElse(null));

@@ -34,7 +34,7 @@ public final class RolloutsApi implements AgentApi.Rollouts {
     public RolloutView startRollout(RolloutRequest request, Optional<IdempotencyKey> key, Caller caller)
             throws ApiException {
         try {
-            return rollouts.declare(request, caller.name(), key);
+            return rollouts.submit(request, caller.name(), key);
         } catch (RequestRefusedException e) {
             refusalListener.accept(e.failedGates());
             throw OperationsApi.toApiException(e);
@@ -90,7 +90,7 @@ public final class RolloutsApi implements AgentApi.Rollouts {
         RolloutView current = rollout();
         RolloutSubscription subscription = new RolloutSubscription(current.id(), subscriber);
         subscription.send(current);
-        return rollouts.follow(subscription::send);
+        return rollouts.subscribe(subscription::send);
     }
 
     /** One client that follows one rollout. */

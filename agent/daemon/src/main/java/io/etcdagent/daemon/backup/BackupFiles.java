@@ -49,30 +49,30 @@ public class BackupFiles {
 
     private static final Logger log = LoggerFactory.getLogger(BackupFiles.class);
 
-    private static final Duration CALL = Duration.ofSeconds(5);
+    private static final Duration CALL_TIMEOUT = Duration.ofSeconds(5);
 
     /** How often a restore is rehearsed. */
-    private static final Duration REHEARSE_EVERY = Duration.ofDays(7);
+    private static final Duration REHEARSAL_INTERVAL = Duration.ofDays(7);
 
-    private static final Duration REHEARSE_AFTER_FAILURE = Duration.ofDays(1);
+    private static final Duration REHEARSAL_RETRY_DELAY = Duration.ofDays(1);
 
     /** A tenth of the file system stays free: etcd may have its data there, and exits when its disk is full. */
-    private static final int RESERVE = 10;
+    private static final int RESERVE_DIVISOR = 10;
 
-    private static final String DAMAGED = ".damaged";
-    private static final Pattern NAME =
-            Pattern.compile("etcd-(\\d{8}T\\d{6}Z)-r(\\d{1,18})\\.db(" + Pattern.quote(DAMAGED) + ")?");
-    private static final DateTimeFormatter TIME =
+    private static final String CORRUPT_SUFFIX = ".damaged";
+    private static final Pattern NAME_PATTERN =
+            Pattern.compile("etcd-(\\d{8}T\\d{6}Z)-r(\\d{1,18})\\.db(" + Pattern.quote(CORRUPT_SUFFIX) + ")?");
+    private static final DateTimeFormatter TIME_FORMAT =
             DateTimeFormatter.ofPattern("uuuuMMdd'T'HHmmss'Z'", Locale.ROOT).withZone(ZoneOffset.UTC);
 
     /**
      * A backup that exists.
      *
-     * @param at when the backup was begun, by the wall clock
+     * @param startedAt when the backup was begun, by the wall clock
      * @param revision the newest revision in it
-     * @param damaged whether the backup was found to be damaged
+     * @param corrupt whether the backup was found to be damaged
      */
-    public record Backup(Path file, Instant at, long revision, long bytes, boolean damaged) {
+    public record Backup(Path file, Instant startedAt, long revision, long bytes, boolean corrupt) {
 
         public String name() {
             return String.valueOf(file.getFileName());
@@ -80,11 +80,11 @@ public class BackupFiles {
     }
 
     /** Which backups are kept: this many of the newest, and all that are no older than this. */
-    public record Keep(int newest, Duration age) {}
+    public record Retention(int count, Duration age) {}
 
     private final Path directory;
-    private final Path unfinished;
-    private final Keep keep;
+    private final Path tempFile;
+    private final Retention retention;
     private final Time time;
 
     /**
@@ -92,10 +92,10 @@ public class BackupFiles {
      *
      * @param host the name of this host, because several hosts may share the directory
      */
-    public BackupFiles(Path directory, String host, Keep keep, Time time) {
+    public BackupFiles(Path directory, String host, Retention retention, Time time) {
         this.directory = directory;
-        this.unfinished = directory.resolve("unfinished-" + host);
-        this.keep = keep;
+        this.tempFile = directory.resolve("unfinished-" + host);
+        this.retention = retention;
         this.time = time;
     }
 
@@ -106,24 +106,24 @@ public class BackupFiles {
     /** All backups, the newest first, including those found damaged. */
     public List<Backup> list() throws IOException {
         try (Stream<Path> files = Files.list(directory)) {
-            return files.flatMap(file -> read(file).stream())
-                    .sorted(Comparator.comparing(Backup::at).reversed())
+            return files.flatMap(file -> parse(file).stream())
+                    .sorted(Comparator.comparing(Backup::startedAt).reversed())
                     .toList();
         } catch (NoSuchFileException e) {
             return List.of();
         }
     }
 
-    private static Optional<Backup> read(Path file) {
-        Matcher name = NAME.matcher(String.valueOf(file.getFileName()));
+    private static Optional<Backup> parse(Path file) {
+        Matcher matcher = NAME_PATTERN.matcher(String.valueOf(file.getFileName()));
         try {
-            return name.matches()
+            return matcher.matches()
                     ? Optional.of(new Backup(
                             file,
-                            TIME.parse(name.group(1), Instant::from),
-                            Long.parseLong(name.group(2)),
+                            TIME_FORMAT.parse(matcher.group(1), Instant::from),
+                            Long.parseLong(matcher.group(2)),
                             Files.size(file),
-                            name.group(3) != null))
+                            matcher.group(3) != null))
                     : Optional.empty();
         } catch (DateTimeException | IOException e) {
             return Optional.empty();
@@ -136,18 +136,18 @@ public class BackupFiles {
      *
      * @param bytes how large the backup will be
      */
-    public Optional<String> obstacle(long bytes) {
+    public Optional<String> blocker(long bytes) {
         try {
             if (!Files.isDirectory(directory)) {
                 Files.createDirectory(
                         directory, PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rwx------")));
             }
             if (!Files.isWritable(directory)) {
-                return Optional.of(unusable("the agent may not write to it"));
+                return Optional.of(describeUnusableDirectory("the agent may not write to it"));
             }
-            FileStore disk = Files.getFileStore(directory);
-            long free = disk.getUsableSpace();
-            return free - bytes >= disk.getTotalSpace() / RESERVE
+            FileStore fileStore = Files.getFileStore(directory);
+            long free = fileStore.getUsableSpace();
+            return free - bytes >= fileStore.getTotalSpace() / RESERVE_DIVISOR
                     ? Optional.empty()
                     : Optional.of(
                             "a backup of " + FileSize.format(bytes) + " would leave less than a tenth of the disk of "
@@ -155,50 +155,50 @@ public class BackupFiles {
                                     + " is free now); free some space, set ETCD_AGENT_BACKUP_DIR to another disk, or keep fewer"
                                     + " backups (ETCD_AGENT_BACKUP_KEEP)");
         } catch (IOException e) {
-            return Optional.of(unusable(e.toString()));
+            return Optional.of(describeUnusableDirectory(e.toString()));
         }
     }
 
-    private String unusable(String why) {
-        return "the backup directory " + directory + " cannot be used: " + why
+    private String describeUnusableDirectory(String reason) {
+        return "the backup directory " + directory + " cannot be used: " + reason
                 + "; create it for etcd's user, then run: /usr/lib/etcd-agent/etcd-agent-adapt"
                 + " && systemctl restart etcd-agent";
     }
 
     /** Deletes what is left of an attempt that failed, or whose agent died. */
-    public void dropUnfinished() throws IOException {
-        Files.deleteIfExists(unfinished);
-        Files.deleteIfExists(unfinished.resolveSibling(unfinished.getFileName() + ".part"));
+    public void deleteTempFiles() throws IOException {
+        Files.deleteIfExists(tempFile);
+        Files.deleteIfExists(tempFile.resolveSibling(tempFile.getFileName() + ".part"));
     }
 
     /**
      * Makes a backup, and then deletes old ones.
      *
-     * @param expected the member whose data the backup must contain
-     * @param deletes whether old backups may be deleted now
-     * @throws SnapshotException if there is no backup, or if it is damaged; {@link #dropUnfinished} deletes what is
+     * @param expectedId the member whose data the backup must contain
+     * @param deleteExpired whether old backups may be deleted now
+     * @throws SnapshotException if there is no backup, or if it is damaged; {@link #deleteTempFiles} deletes what is
      *     left of it
      */
-    public Backup take(EtcdConnection member, MemberId expected, boolean deletes) throws SnapshotException {
-        Instant at = time.now();
+    public Backup create(EtcdConnection member, MemberId expectedId, boolean deleteExpired) throws SnapshotException {
+        Instant startedAt = time.now();
         try {
-            dropUnfinished();
-            MemberId found = member.status(CALL).memberId();
-            if (!found.equals(expected)) {
-                throw new SnapshotException(
-                        "member " + found.hex() + " answers at " + member.endpoint() + " instead of " + expected.hex());
+            deleteTempFiles();
+            MemberId actualId = member.status(CALL_TIMEOUT).memberId();
+            if (!actualId.equals(expectedId)) {
+                throw new SnapshotException("member " + actualId.hex() + " answers at " + member.endpoint()
+                        + " instead of " + expectedId.hex());
             }
-            VerifiedSnapshot taken = new SnapshotFile(unfinished).take(member, () -> {});
-            KeyStore.Info info = verifyTaken(member);
-            Path file = directory.resolve("etcd-" + TIME.format(at) + "-r" + info.revision() + ".db");
-            Files.move(unfinished, file, StandardCopyOption.ATOMIC_MOVE);
+            VerifiedSnapshot snapshot = new SnapshotFile(tempFile).take(member, () -> {});
+            KeyStore.Info info = verifyTempFile(member);
+            Path file = directory.resolve("etcd-" + TIME_FORMAT.format(startedAt) + "-r" + info.revision() + ".db");
+            Files.move(tempFile, file, StandardCopyOption.ATOMIC_MOVE);
             AtomicFile.syncParent(file);
-            Backup made = new Backup(file, at, info.revision(), taken.bytes(), false);
-            if (deletes) {
-                deleteOld(made, member);
+            Backup backup = new Backup(file, startedAt, info.revision(), snapshot.bytes(), false);
+            if (deleteExpired) {
+                deleteExpired(backup, member);
             }
-            askForRehearsal(made, member, info.compacted());
-            return made;
+            requestRehearsal(backup, member, info.compacted());
+            return backup;
         } catch (EtcdException e) {
             throw new SnapshotException("no backup was made: " + e.getMessage(), e);
         } catch (IOException e) {
@@ -211,13 +211,13 @@ public class BackupFiles {
      * its keys, as the member calculates it. The member applies no writes meanwhile, so if that fails, for instance
      * because the member has just compacted its history, the next attempt is a day later.
      */
-    private void askForRehearsal(Backup made, EtcdConnection member, long compacted) {
+    private void requestRehearsal(Backup backup, EtcdConnection member, long compactRevision) {
         AtomicFile request = new AtomicFile(directory.resolve("rehearsal"));
         try {
             if (Files.exists(request.path())
                     && Files.getLastModifiedTime(request.path())
                             .toInstant()
-                            .isAfter(made.at().minus(REHEARSE_EVERY))) {
+                            .isAfter(backup.startedAt().minus(REHEARSAL_INTERVAL))) {
                 return;
             }
             if (!Files.exists(request.path())) {
@@ -226,23 +226,24 @@ public class BackupFiles {
             // Before the attempt, so that it counts however it ends. The last request stays: it may still be rehearsed.
             Files.setLastModifiedTime(
                     request.path(),
-                    FileTime.from(made.at().minus(REHEARSE_EVERY).plus(REHEARSE_AFTER_FAILURE)));
-            KvHash hash = member.hashKv(made.revision(), member.status(CALL).fullScanTimeout());
-            if (Math.max(0, hash.compactRevision()) != compacted) {
+                    FileTime.from(backup.startedAt().minus(REHEARSAL_INTERVAL).plus(REHEARSAL_RETRY_DELAY)));
+            KvHash hash =
+                    member.hashKv(backup.revision(), member.status(CALL_TIMEOUT).fullScanTimeout());
+            if (Math.max(0, hash.compactRevision()) != compactRevision) {
                 throw new IOException("the member has compacted its history since the backup");
             }
-            request.write(made.name() + " " + made.revision() + " " + hash.hash() + "\n");
+            request.write(backup.name() + " " + backup.revision() + " " + hash.hash() + "\n");
         } catch (EtcdException | IOException e) {
             log.info(
                     "no restore of {} is rehearsed, and the next attempt is a day later: {}",
-                    made.name(),
+                    backup.name(),
                     e.getMessage());
         }
     }
 
-    private KeyStore.Info verifyTaken(EtcdConnection member) throws IOException, SnapshotException {
+    private KeyStore.Info verifyTempFile(EtcdConnection member) throws IOException, SnapshotException {
         try {
-            return verify(unfinished);
+            return verify(tempFile);
         } catch (SnapshotException e) {
             throw new SnapshotException(
                     "the snapshot of " + member.endpoint() + " is damaged and is not kept: " + e.getMessage()
@@ -252,20 +253,21 @@ public class BackupFiles {
     }
 
     /** Deletes backups that are neither among the newest nor young, so that no wrong clock empties the directory. */
-    private void deleteOld(Backup newest, EtcdConnection member) {
+    private void deleteExpired(Backup latest, EtcdConnection member) {
         try {
-            Set<String> members = member.members(CALL).members().stream()
-                    .map(each -> each.id().hex())
+            Set<String> memberIds = member.members(CALL_TIMEOUT).members().stream()
+                    .map(listed -> listed.id().hex())
                     .collect(Collectors.toSet());
-            List<Backup> others = list().stream()
-                    .filter(backup -> !backup.damaged() && !backup.file().equals(newest.file()))
+            List<Backup> candidates = list().stream()
+                    .filter(backup -> !backup.corrupt() && !backup.file().equals(latest.file()))
                     .toList();
-            for (Backup old : others.subList(Math.min(keep.newest() - 1, others.size()), others.size())) {
-                if (old.at().isBefore(newest.at().minus(keep.age()))
-                        && old.revision() <= newest.revision()
-                        && listsOneOf(members, old.file())) {
-                    Files.deleteIfExists(old.file());
-                    log.info("deleted the old backup {}", old.file());
+            for (Backup candidate :
+                    candidates.subList(Math.min(retention.count() - 1, candidates.size()), candidates.size())) {
+                if (candidate.startedAt().isBefore(latest.startedAt().minus(retention.age()))
+                        && candidate.revision() <= latest.revision()
+                        && containsAnyMember(memberIds, candidate.file())) {
+                    Files.deleteIfExists(candidate.file());
+                    log.info("deleted the old backup {}", candidate.file());
                 }
             }
         } catch (IOException | EtcdException e) {
@@ -277,17 +279,17 @@ public class BackupFiles {
      * The backups of the same members that have a higher revision than this newer one. etcd derives member IDs from
      * URLs and token, so a cluster that was created again, empty, has the same ones.
      */
-    public List<Backup> aheadOf(Backup newest) {
+    public List<Backup> findHigherRevisions(Backup latest) {
         try {
-            Set<String> members = KeyStore.read(newest.file(), KeyStore::members).value().members().stream()
+            Set<String> memberIds = KeyStore.read(latest.file(), KeyStore::members).value().members().stream()
                     .map(StoredMember::id)
                     .collect(Collectors.toSet());
             return list().stream()
-                    .filter(old -> !old.damaged() && old.revision() > newest.revision())
-                    .filter(old -> listsOneOf(members, old.file()))
+                    .filter(candidate -> !candidate.corrupt() && candidate.revision() > latest.revision())
+                    .filter(candidate -> containsAnyMember(memberIds, candidate.file()))
                     .toList();
         } catch (IOException | CorruptionException e) {
-            log.warn("cannot compare {} with older backups: {}", newest.file(), e.toString());
+            log.warn("cannot compare {} with older backups: {}", latest.file(), e.toString());
             return List.of();
         }
     }
@@ -296,10 +298,10 @@ public class BackupFiles {
      * Whether a backup lists one of these members. After a rebuild all members are new, so a backup from before lists
      * none of them. It may be the only copy of writes that the new cluster lacks.
      */
-    private static boolean listsOneOf(Set<String> members, Path backup) {
+    private static boolean containsAnyMember(Set<String> memberIds, Path backup) {
         try {
             return KeyStore.read(backup, KeyStore::members).value().members().stream()
-                    .anyMatch(listed -> members.contains(listed.id()));
+                    .anyMatch(listed -> memberIds.contains(listed.id()));
         } catch (IOException | CorruptionException e) {
             return false;
         }
@@ -316,13 +318,13 @@ public class BackupFiles {
         } catch (IOException e) {
             throw new SnapshotException("the backup " + backup.file() + " cannot be read: " + e, e);
         } catch (SnapshotException e) {
-            Path aside = backup.file().resolveSibling(backup.name() + DAMAGED);
+            Path corruptFile = backup.file().resolveSibling(backup.name() + CORRUPT_SUFFIX);
             try {
-                Files.move(backup.file(), aside, StandardCopyOption.ATOMIC_MOVE);
+                Files.move(backup.file(), corruptFile, StandardCopyOption.ATOMIC_MOVE);
             } catch (IOException failure) {
-                aside = backup.file();
+                corruptFile = backup.file();
             }
-            throw new SnapshotException("the backup " + aside + " is damaged: " + e.getMessage(), e);
+            throw new SnapshotException("the backup " + corruptFile + " is damaged: " + e.getMessage(), e);
         }
     }
 

@@ -54,7 +54,7 @@ import org.slf4j.LoggerFactory;
 
 /**
  * Makes one new backup of the cluster in each interval. One of the agents makes it, from its own member; {@link
- * #keepSchedule} decides which.
+ * #runSchedule} decides which.
  *
  * <p>Two keys in etcd coordinate this. One names the newest backup; each agent measures the age of that backup by its
  * own monotonic clock. The other key is the turn. An agent creates it when a backup is due, in a transaction that
@@ -69,68 +69,68 @@ public final class Backups implements AutoCloseable {
      *
      * @param interval empty if backups are made only on request
      */
-    public record Settings(Optional<Duration> interval, Path directory, BackupFiles.Keep keep) {}
+    public record BackupConfig(Optional<Duration> interval, Path directory, BackupFiles.Retention retention) {}
 
     /**
      * The newest good backup of the cluster.
      *
      * @param memberId the member whose data it is, and whose agent made it; in hexadecimal
-     * @param begunAt ISO 8601, by the clock of that host
-     * @param tookMillis how long it took to make and verify the backup
+     * @param startedAt ISO 8601, by the clock of that host
+     * @param durationMillis how long it took to make and verify the backup
      */
     @Json
-    public record Newest(
-            String memberId, String memberName, String host, String file, String begunAt, long tookMillis) {}
+    public record LatestBackupRecord(
+            String memberId, String memberName, String host, String file, String startedAt, long durationMillis) {}
 
     /** Which member's agent makes the next backup. The time distinguishes two turns of the same member. */
     @Json
-    public record Turn(String memberId, String since) {}
+    public record BackupClaim(String memberId, String since) {}
 
     private static final Logger log = LoggerFactory.getLogger(Backups.class);
-    private static final Duration CALL = Duration.ofSeconds(5);
-    private static final Duration LOOK_AGAIN = Duration.ofSeconds(5);
-    private static final Duration LOOK_AT_FILES = Duration.ofMinutes(1);
+    private static final Duration CALL_TIMEOUT = Duration.ofSeconds(5);
+    private static final Duration POLL_INTERVAL = Duration.ofSeconds(5);
+    private static final Duration SCAN_INTERVAL = Duration.ofMinutes(1);
 
-    /** How long an agent waits for each agent that comes before it, see {@link #place}. */
-    private static final Duration HEAD_START = Duration.ofSeconds(5);
+    /** How long an agent waits for each agent that comes before it, see {@link #rank}. */
+    private static final Duration RANK_DELAY = Duration.ofSeconds(5);
 
     /** How long an agent leaves further attempts to the others after its own has failed. */
-    private static final Duration RETRY = Duration.ofMinutes(5);
+    private static final Duration RETRY_DELAY = Duration.ofMinutes(5);
 
     /** Longer than a snapshot and its check may take. An agent that takes longer is waiting for a disk that hangs. */
-    private static final Duration LONGEST_TURN = Duration.ofHours(3);
+    private static final Duration MAX_CLAIM_AGE = Duration.ofHours(3);
 
     /**
      * The newest backup as it was last read from etcd.
      *
      * @param modRevision -1 before it was read, 0 if there is no such key
-     * @param sinceNanos when that backup was begun, by this agent's monotonic clock
+     * @param startNanos when that backup was begun, by this agent's monotonic clock
      */
-    private record Known(Optional<Newest> newest, long modRevision, long sinceNanos) {}
+    private record CachedBackup(Optional<LatestBackupRecord> latest, long modRevision, long startNanos) {}
 
-    private final Settings settings;
+    private final BackupConfig config;
     private final BackupFiles files;
-    private final BackupSteps steps;
+    private final BackupHooks hooks;
     private final MemberFinder members;
     private final Supplier<ClusterView> cluster;
     private final Supplier<Optional<LocalNode>> node;
     private final EtcdFailover etcd;
-    private final SharedState shared;
+    private final SharedState cache;
     private final AgentRegistry registry;
     private final Keys keys;
     private final Time time;
     private final Loop loop;
 
-    private volatile Known known;
+    private volatile CachedBackup cached;
 
     /** The backups on this node as they were last listed, so that no request waits for a disk that hangs. */
     private volatile List<Backup> backups = List.of();
 
     /** Why this node cannot make a backup now; known only if backups are scheduled. */
-    private volatile Optional<String> obstacle = Optional.empty();
+    private volatile Optional<String> blocker = Optional.empty();
 
     /** Why the last attempt failed. */
-    private volatile Optional<String> trouble = Optional.empty();
+    private volatile Optional<String> lastError = Optional.empty();
 
     /** Set while the last backup of this node has a lower revision than an older one. */
     private volatile Optional<String> revisionWarning = Optional.empty();
@@ -138,65 +138,65 @@ public final class Backups implements AutoCloseable {
     /** The last request. While it is running, only the loop's thread changes it. */
     private volatile Optional<BackupTask> task = Optional.empty();
 
-    private volatile boolean verifies;
+    private volatile boolean verifyRequested;
 
     // Used only by the loop's thread.
-    private Deadline retry;
+    private Deadline nextAttempt;
 
     /** Since when a backup has been due and nobody has had the turn. Head starts count from then. */
-    private OptionalLong openSince = OptionalLong.empty();
+    private OptionalLong unclaimedSinceNanos = OptionalLong.empty();
 
-    private long heldRevision;
-    private Deadline heldTooLong;
+    private long claimRevision;
+    private Deadline claimExpiry;
 
     /** Does nothing before {@link #start}. */
     public Backups(
-            Settings settings,
+            BackupConfig config,
             BackupFiles files,
-            BackupSteps steps,
+            BackupHooks hooks,
             MemberFinder members,
             Supplier<ClusterView> cluster,
             Supplier<Optional<LocalNode>> node,
             EtcdFailover etcd,
-            SharedState shared,
+            SharedState cache,
             AgentRegistry registry,
             Keys keys,
             Time time) {
-        this.settings = settings;
+        this.config = config;
         this.files = files;
-        this.steps = steps;
+        this.hooks = hooks;
         this.members = members;
         this.cluster = cluster;
         this.node = node;
         this.etcd = etcd;
-        this.shared = shared;
+        this.cache = cache;
         this.registry = registry;
         this.keys = keys;
         this.time = time;
-        this.known = new Known(Optional.empty(), -1, time.nanos());
-        this.retry = time.after(Duration.ZERO);
-        this.heldTooLong = time.after(LONGEST_TURN);
-        this.loop = new Loop("backup", this::goOn, time);
-        shared.addListener(keys.backups(), loop::wake);
+        this.cached = new CachedBackup(Optional.empty(), -1, time.nanos());
+        this.nextAttempt = time.after(Duration.ZERO);
+        this.claimExpiry = time.after(MAX_CLAIM_AGE);
+        this.loop = new Loop("backup", this::poll, time);
+        cache.addListener(keys.backups(), loop::wake);
     }
 
     public void start() {
         loop.start();
     }
 
-    private Duration goOn() {
-        doTask();
-        Duration untilDue = settings.interval().map(this::keepSchedule).orElse(LOOK_AT_FILES);
-        lookAtFiles();
+    private Duration poll() {
+        runTask();
+        Duration untilDue = config.interval().map(this::runSchedule).orElse(SCAN_INTERVAL);
+        scanFiles();
         // A host without backups has nothing to copy.
-        Duration untilStep = backups.isEmpty() ? LOOK_AT_FILES : steps.goOn();
-        return Collections.min(List.of(untilDue, untilStep, LOOK_AT_FILES));
+        Duration untilHook = backups.isEmpty() ? SCAN_INTERVAL : hooks.poll();
+        return Collections.min(List.of(untilDue, untilHook, SCAN_INTERVAL));
     }
 
-    private void lookAtFiles() {
+    private void scanFiles() {
         try {
             // This thread is not making a backup now, so an unfinished one is left over from a failure.
-            files.dropUnfinished();
+            files.deleteTempFiles();
             backups = files.list();
         } catch (IOException e) {
             log.debug("the backups in {} cannot be listed: {}", files.directory(), e.toString());
@@ -206,50 +206,50 @@ public final class Backups implements AutoCloseable {
     // --- Whose turn it is ---
 
     /** Makes a backup if one is due and it is this node's turn; returns when to look again. */
-    private Duration keepSchedule(Duration interval) {
+    private Duration runSchedule(Duration interval) {
         // Checked each time, so that operators learn of an obstacle before a backup is due.
-        Optional<String> before = obstacle;
-        obstacle = findObstacle();
-        if (before.isEmpty()) {
-            obstacle.ifPresent(why -> log.warn("no backup can be made on this node: {}", why));
+        Optional<String> previousBlocker = blocker;
+        blocker = findBlocker();
+        if (previousBlocker.isEmpty()) {
+            blocker.ifPresent(reason -> log.warn("no backup can be made on this node: {}", reason));
         }
-        Optional<KeyValue> turn;
+        Optional<KeyValue> claim;
         try {
-            learn(shared.get(keys.latestBackup(), CALL));
-            turn = shared.get(keys.backupClaim(), CALL);
+            updateCache(cache.get(keys.latestBackup(), CALL_TIMEOUT));
+            claim = cache.get(keys.backupClaim(), CALL_TIMEOUT);
         } catch (CoordinationException e) {
-            trouble = Optional.of(e.getMessage());
-            return LOOK_AGAIN;
+            lastError = Optional.of(e.getMessage());
+            return POLL_INTERVAL;
         } catch (EtcdException e) {
-            return LOOK_AGAIN;
+            return POLL_INTERVAL;
         }
-        Duration left = interval.minus(age());
-        boolean due = known.newest().isEmpty() || left.compareTo(Duration.ZERO) <= 0;
-        if (!due || turn.isPresent()) {
-            openSince = OptionalLong.empty();
+        Duration remaining = interval.minus(age());
+        boolean due = cached.latest().isEmpty() || remaining.compareTo(Duration.ZERO) <= 0;
+        if (!due || claim.isPresent()) {
+            unclaimedSinceNanos = OptionalLong.empty();
         }
         if (!due) {
-            return left;
+            return remaining;
         }
-        if (turn.isPresent()) {
-            if (isLeftOver(turn.get())) {
-                release(turn.get());
+        if (claim.isPresent()) {
+            if (isStale(claim.get())) {
+                release(claim.get());
             }
-            return LOOK_AGAIN;
+            return POLL_INTERVAL;
         }
-        OptionalInt place = place(cluster.get(), known.newest().map(Newest::memberId));
-        if (place.isEmpty() || obstacle.isPresent()) {
-            return LOOK_AGAIN;
+        OptionalInt rank = rank(cluster.get(), cached.latest().map(LatestBackupRecord::memberId));
+        if (rank.isEmpty() || blocker.isPresent()) {
+            return POLL_INTERVAL;
         }
-        openSince = OptionalLong.of(openSince.orElse(time.nanos()));
-        Duration wait = Collections.max(List.of(
-                HEAD_START.multipliedBy(place.getAsInt()).minusNanos(time.nanos() - openSince.getAsLong()),
-                retry.remaining()));
-        if (wait.compareTo(Duration.ZERO) > 0) {
-            return wait;
+        unclaimedSinceNanos = OptionalLong.of(unclaimedSinceNanos.orElse(time.nanos()));
+        Duration delay = Collections.max(List.of(
+                RANK_DELAY.multipliedBy(rank.getAsInt()).minusNanos(time.nanos() - unclaimedSinceNanos.getAsLong()),
+                nextAttempt.remaining()));
+        if (delay.compareTo(Duration.ZERO) > 0) {
+            return delay;
         }
-        takeTurn(interval);
-        return LOOK_AGAIN;
+        claimAndBackUp(interval);
+        return POLL_INTERVAL;
     }
 
     /**
@@ -257,49 +257,51 @@ public final class Backups implements AutoCloseable {
      * Followers come before the leader, which has enough to do. The member that made the last backup comes after the
      * others, so that the backups are on several disks.
      *
-     * @param last the id of that member, in hexadecimal
+     * @param lastMemberId the id of that member, in hexadecimal
      */
-    static OptionalInt place(ClusterView cluster, Optional<String> last) {
+    static OptionalInt rank(ClusterView cluster, Optional<String> lastMemberId) {
         List<MemberId> order = cluster.observations().stream()
-                .filter(seen -> !seen.member().learner()
-                        && cluster.isServing(seen.member())
-                        && !cluster.rolledBack().containsKey(seen.member().id()))
+                .filter(observation -> !observation.member().learner()
+                        && cluster.isServing(observation.member())
+                        && !cluster.rolledBack()
+                                .containsKey(observation.member().id()))
                 .sorted(Comparator.comparing(MemberObservation::isLeader)
-                        .thenComparing(seen ->
-                                last.equals(Optional.of(seen.member().id().hex())))
-                        .thenComparing(seen -> seen.member().id()))
+                        .thenComparing(observation -> lastMemberId.equals(
+                                Optional.of(observation.member().id().hex())))
+                        .thenComparing(observation -> observation.member().id()))
                 .map(MemberObservation::member)
                 .map(Member::id)
                 .toList();
-        int place = cluster.localId().map(order::indexOf).orElse(-1);
-        return place < 0 ? OptionalInt.empty() : OptionalInt.of(place);
+        int rank = cluster.localId().map(order::indexOf).orElse(-1);
+        return rank < 0 ? OptionalInt.empty() : OptionalInt.of(rank);
     }
 
     /** Updates what is known about the newest backup. */
-    private void learn(Optional<KeyValue> found) throws CoordinationException {
-        long revision = found.map(KeyValue::modRevision).orElse(0L);
-        if (revision == known.modRevision()) {
+    private void updateCache(Optional<KeyValue> stored) throws CoordinationException {
+        long revision = stored.map(KeyValue::modRevision).orElse(0L);
+        if (revision == cached.modRevision()) {
             return;
         }
         // A lower revision means that the cluster was restored from a backup.
-        boolean first = known.modRevision() < 0 || (found.isPresent() && revision < known.modRevision());
-        if (found.isEmpty()) {
-            known = new Known(Optional.empty(), revision, first ? known.sinceNanos() : time.nanos());
+        boolean firstRead = cached.modRevision() < 0 || (stored.isPresent() && revision < cached.modRevision());
+        if (stored.isEmpty()) {
+            cached = new CachedBackup(Optional.empty(), revision, firstRead ? cached.startNanos() : time.nanos());
             return;
         }
-        Newest newest = VersionedJson.read(found.get().value(), Newest.class, keys.latestBackup());
-        Duration age = first ? ageByWallClock(newest) : Duration.ofMillis(newest.tookMillis());
-        known = new Known(Optional.of(newest), revision, time.nanos() - age.toNanos());
-        trouble = Optional.empty();
+        LatestBackupRecord latest =
+                VersionedJson.read(stored.get().value(), LatestBackupRecord.class, keys.latestBackup());
+        Duration age = firstRead ? ageByWallClock(latest) : Duration.ofMillis(latest.durationMillis());
+        cached = new CachedBackup(Optional.of(latest), revision, time.nanos() - age.toNanos());
+        lastError = Optional.empty();
     }
 
     /**
      * The age of a backup that was made before this agent started. If a clock is wrong, one backup too many is made, or
      * one too late.
      */
-    private Duration ageByWallClock(Newest newest) {
+    private Duration ageByWallClock(LatestBackupRecord latest) {
         try {
-            Duration age = Duration.between(Instant.parse(newest.begunAt()), time.now());
+            Duration age = Duration.between(Instant.parse(latest.startedAt()), time.now());
             return age.isNegative() ? Duration.ZERO : age;
         } catch (DateTimeException e) {
             return Duration.ZERO;
@@ -307,77 +309,77 @@ public final class Backups implements AutoCloseable {
     }
 
     private Duration age() {
-        return Duration.ofNanos(time.nanos() - known.sinceNanos());
+        return Duration.ofNanos(time.nanos() - cached.startNanos());
     }
 
     /**
      * Whether nobody is using that turn: it belongs to this node, which is not making a backup now, or it has lasted
      * too long.
      */
-    private boolean isLeftOver(KeyValue turn) {
-        if (turn.createRevision() != heldRevision) {
-            heldRevision = turn.createRevision();
-            heldTooLong = time.after(LONGEST_TURN);
+    private boolean isStale(KeyValue claim) {
+        if (claim.createRevision() != claimRevision) {
+            claimRevision = claim.createRevision();
+            claimExpiry = time.after(MAX_CLAIM_AGE);
         }
         try {
-            String holder =
-                    VersionedJson.read(turn.value(), Turn.class, turn.key()).memberId();
-            return heldTooLong.isExpired()
+            String holder = VersionedJson.read(claim.value(), BackupClaim.class, claim.key())
+                    .memberId();
+            return claimExpiry.isExpired()
                     || node.get()
-                            .filter(self -> self.member().hex().equals(holder))
+                            .filter(localNode -> localNode.member().hex().equals(holder))
                             .isPresent();
         } catch (CoordinationException e) {
-            return heldTooLong.isExpired();
+            return claimExpiry.isExpired();
         }
     }
 
-    private void takeTurn(Duration interval) {
-        Optional<KeyValue> turn = Optional.empty();
+    private void claimAndBackUp(Duration interval) {
+        Optional<KeyValue> claim = Optional.empty();
         try {
-            turn = claim();
-            if (turn.isPresent()) {
+            claim = tryClaim();
+            if (claim.isPresent()) {
                 backUp();
             }
         } catch (SnapshotException e) {
             log.warn("no backup was made on this node: {}", e.getMessage());
-            trouble = Optional.of("the last backup failed: " + e.getMessage());
-            retry = time.after(Collections.min(List.of(interval, RETRY)));
+            lastError = Optional.of("the last backup failed: " + e.getMessage());
+            nextAttempt = time.after(Collections.min(List.of(interval, RETRY_DELAY)));
         } finally {
-            turn.ifPresent(this::release);
+            claim.ifPresent(this::release);
         }
     }
 
-    private Optional<KeyValue> claim() {
-        Optional<LocalNode> self = node.get();
+    private Optional<KeyValue> tryClaim() {
+        Optional<LocalNode> localNode = node.get();
         Optional<LeaseId> lease = registry.lease();
-        if (self.isEmpty() || lease.isEmpty()) {
+        if (localNode.isEmpty() || lease.isEmpty()) {
             return Optional.empty();
         }
         String value = VersionedJson.write(
-                new Turn(self.get().member().hex(), time.now().toString()));
+                new BackupClaim(localNode.get().member().hex(), time.now().toString()));
         try {
             etcd.commit(
                     Transaction.begin()
                             .ifAbsent(keys.backupClaim())
-                            .ifModifiedAt(keys.latestBackup(), known.modRevision())
+                            .ifModifiedAt(keys.latestBackup(), cached.modRevision())
                             .put(keys.backupClaim(), value, lease.get()),
-                    CALL);
+                    CALL_TIMEOUT);
             // Read in any case: the guard may have failed because an earlier attempt of this call succeeded.
-            return etcd.get(keys.backupClaim(), CALL)
-                    .filter(turn -> turn.value().equals(value));
+            return etcd.get(keys.backupClaim(), CALL_TIMEOUT)
+                    .filter(claim -> claim.value().equals(value));
         } catch (EtcdException e) {
             log.debug("the turn for a backup cannot be had: {}", e.getMessage());
             return Optional.empty();
         }
     }
 
-    private void release(KeyValue turn) {
+    private void release(KeyValue claim) {
         try {
             etcd.commit(
                     Transaction.begin()
-                            .ifCreatedAt(turn.key(), turn.createRevision())
-                            .delete(turn.key()),
-                    CALL);
+                            .ifCreatedAt(claim.key(), claim.createRevision())
+                            .delete(claim.key()),
+                    CALL_TIMEOUT);
         } catch (EtcdException e) {
             log.debug("the turn for a backup is given back later: {}", e.getMessage());
         }
@@ -386,65 +388,70 @@ public final class Backups implements AutoCloseable {
     // --- The backup ---
 
     /** Why this node cannot make a backup now. */
-    private Optional<String> findObstacle() {
-        ClusterView seen = cluster.get();
+    private Optional<String> findBlocker() {
+        ClusterView view = cluster.get();
         long bytes =
-                seen.localId().flatMap(seen::status).map(MemberStatus::dbSize).orElse(0L);
-        return files.obstacle(bytes);
+                view.localId().flatMap(view::status).map(MemberStatus::dbSize).orElse(0L);
+        return files.blocker(bytes);
     }
 
     /** Makes a backup of this node's member, keeps it, and informs the other agents. */
     private Backup backUp() throws SnapshotException {
-        long begun = time.nanos();
-        LocalNode self =
+        long startNanos = time.nanos();
+        LocalNode localNode =
                 node.get().orElseThrow(() -> new SnapshotException("the member of this node has not answered yet"));
         DataLoss loss = cluster.get().dataLoss();
-        if (loss.members().containsKey(self.member())) {
-            throw new SnapshotException(self.label() + " was rolled back, and confirmed writes may be missing from its"
-                    + " data; to save it all the same: etcd-agentctl snapshot FILE");
+        if (loss.members().containsKey(localNode.member())) {
+            throw new SnapshotException(
+                    localNode.label() + " was rolled back, and confirmed writes may be missing from its"
+                            + " data; to save it all the same: etcd-agentctl snapshot FILE");
         }
-        Backup made;
+        Backup backup;
         try {
             // While writes are missing from the cluster, an old backup may be the only copy of them.
             // The empty name finds the local member.
-            made = files.take(members.find(""), self.member(), loss.equals(DataLoss.NONE));
+            backup = files.create(members.find(""), localNode.member(), loss.equals(DataLoss.NONE));
         } catch (EtcdException e) {
             throw new SnapshotException(e.getMessage(), e);
         }
-        Duration took = Duration.ofNanos(time.nanos() - begun);
-        log.info("made the backup {}, {}, in {} s", made.file(), FileSize.format(made.bytes()), took.toSeconds());
-        trouble = Optional.empty();
-        revisionWarning = describeRevisionDrop(made, files.aheadOf(made));
+        Duration duration = Duration.ofNanos(time.nanos() - startNanos);
+        log.info(
+                "made the backup {}, {}, in {} s",
+                backup.file(),
+                FileSize.format(backup.bytes()),
+                duration.toSeconds());
+        lastError = Optional.empty();
+        revisionWarning = describeRevisionDrop(backup, files.findHigherRevisions(backup));
         revisionWarning.ifPresent(warning -> log.warn("{}", warning));
-        steps.runAll();
-        tell(self, made, took);
-        return made;
+        hooks.scheduleAll();
+        publish(localNode, backup, duration);
+        return backup;
     }
 
-    private static Optional<String> describeRevisionDrop(Backup made, List<Backup> ahead) {
-        return ahead.stream()
+    private static Optional<String> describeRevisionDrop(Backup backup, List<Backup> higherRevisions) {
+        return higherRevisions.stream()
                 .max(Comparator.comparingLong(Backup::revision))
-                .map(highest -> "the cluster may have lost data: the new backup has revision " + made.revision()
+                .map(highest -> "the cluster may have lost data: the new backup has revision " + backup.revision()
                         + ", but " + highest.file() + " has " + highest.revision()
-                        + ". Backups with a higher revision are not deleted (" + ahead.size()
+                        + ". Backups with a higher revision are not deleted (" + higherRevisions.size()
                         + "). To go back to that one: etcd-agentctl rebuild --dry-run --backup " + highest.name());
     }
 
     /** Records the backup as the newest one, unless another agent has recorded one meanwhile. */
-    private void tell(LocalNode self, Backup made, Duration took) {
-        Newest newest = new Newest(
-                self.member().hex(),
-                self.memberName(),
-                self.host(),
-                made.name(),
-                made.at().toString(),
-                took.toMillis());
+    private void publish(LocalNode localNode, Backup backup, Duration duration) {
+        LatestBackupRecord latest = new LatestBackupRecord(
+                localNode.member().hex(),
+                localNode.memberName(),
+                localNode.host(),
+                backup.name(),
+                backup.startedAt().toString(),
+                duration.toMillis());
         try {
             etcd.commit(
                     Transaction.begin()
-                            .ifModifiedAt(keys.latestBackup(), known.modRevision())
-                            .put(keys.latestBackup(), VersionedJson.write(newest)),
-                    CALL);
+                            .ifModifiedAt(keys.latestBackup(), cached.modRevision())
+                            .put(keys.latestBackup(), VersionedJson.write(latest)),
+                    CALL_TIMEOUT);
         } catch (EtcdException e) {
             log.warn("the other agents do not know of the new backup, and may make another: {}", e.getMessage());
         }
@@ -458,91 +465,94 @@ public final class Backups implements AutoCloseable {
      *
      * @throws RequestRefusedException while the other one is running
      */
-    public synchronized BackupsView begin(BackupRequest request) throws RequestRefusedException {
-        Optional<BackupTask> running = task.filter(last -> last.state() == OperationState.RUNNING);
-        if (running.isPresent() && verifies != request.verify()) {
+    public synchronized BackupsView submit(BackupRequest request) throws RequestRefusedException {
+        Optional<BackupTask> running = task.filter(current -> current.state() == OperationState.RUNNING);
+        if (running.isPresent() && verifyRequested != request.verify()) {
             throw new RequestRefusedException(
                     Reason.CONFLICT, "the agent is " + running.get().message() + "; try again after that");
         }
         if (running.isEmpty()) {
-            verifies = request.verify();
+            verifyRequested = request.verify();
             task = Optional.of(new BackupTask(
                     time.now().toString(),
                     OperationState.RUNNING,
-                    verifies ? "verifying the backups" : "making a backup"));
+                    verifyRequested ? "verifying the backups" : "making a backup"));
             loop.wake();
         }
         return view();
     }
 
-    private void doTask() {
-        Optional<BackupTask> wanted = task.filter(last -> last.state() == OperationState.RUNNING);
-        if (wanted.isEmpty()) {
+    private void runTask() {
+        Optional<BackupTask> request = task.filter(current -> current.state() == OperationState.RUNNING);
+        if (request.isEmpty()) {
             return;
         }
         OperationState state = OperationState.FAILED;
         String message = "it was interrupted by an internal error";
         try {
-            message = verifies ? verify() : backUpNow();
+            message = verifyRequested ? verifyAll() : backUpNow();
             state = OperationState.SUCCEEDED;
         } catch (SnapshotException e) {
             message = e.getMessage();
         } finally {
             // A client that sees the end of its request asks for the files next.
-            lookAtFiles();
-            task = Optional.of(new BackupTask(wanted.get().id(), state, message));
+            scanFiles();
+            task = Optional.of(new BackupTask(request.get().id(), state, message));
         }
     }
 
     /** This also works without a quorum: it may be the last chance for a backup. */
     private String backUpNow() throws SnapshotException {
-        Optional<String> why = findObstacle();
-        if (why.isPresent()) {
-            throw new SnapshotException(why.get());
+        Optional<String> reason = findBlocker();
+        if (reason.isPresent()) {
+            throw new SnapshotException(reason.get());
         }
-        Backup made = backUp();
-        return "made and verified " + made.file() + ", " + FileSize.format(made.bytes()) + ", revision "
-                + made.revision()
+        Backup backup = backUp();
+        return "made and verified " + backup.file() + ", " + FileSize.format(backup.bytes()) + ", revision "
+                + backup.revision()
                 + revisionWarning.map(warning -> "; " + warning).orElse("");
     }
 
-    private String verify() throws SnapshotException {
-        List<String> damaged = new ArrayList<>();
-        List<Backup> all;
+    private String verifyAll() throws SnapshotException {
+        List<String> errors = new ArrayList<>();
+        List<Backup> candidates;
         try {
-            all = files.list().stream().filter(backup -> !backup.damaged()).toList();
+            candidates =
+                    files.list().stream().filter(backup -> !backup.corrupt()).toList();
         } catch (IOException e) {
             throw new SnapshotException(files.directory() + " cannot be read: " + e, e);
         }
-        for (Backup backup : all) {
+        for (Backup backup : candidates) {
             try {
                 files.verify(backup);
             } catch (SnapshotException e) {
                 log.error("{}", e.getMessage());
-                damaged.add(e.getMessage());
-                forget(backup);
+                errors.add(e.getMessage());
+                unpublish(backup);
             }
         }
-        if (!damaged.isEmpty()) {
-            throw new SnapshotException(
-                    damaged.size() + " of " + all.size() + " backups cannot be used: " + String.join("; ", damaged));
+        if (!errors.isEmpty()) {
+            throw new SnapshotException(errors.size() + " of " + candidates.size() + " backups cannot be used: "
+                    + String.join("; ", errors));
         }
-        return all.size() + (all.size() == 1 ? " backup is" : " backups are") + " good";
+        return candidates.size() + (candidates.size() == 1 ? " backup is" : " backups are") + " good";
     }
 
     /** If the damaged backup is the newest of the cluster, removes that record, so that a new backup is due now. */
-    private void forget(Backup bad) {
-        if (known.newest().filter(newest -> newest.file().equals(bad.name())).isEmpty()) {
+    private void unpublish(Backup corruptBackup) {
+        if (cached.latest()
+                .filter(latest -> latest.file().equals(corruptBackup.name()))
+                .isEmpty()) {
             return;
         }
         try {
             etcd.commit(
                     Transaction.begin()
-                            .ifModifiedAt(keys.latestBackup(), known.modRevision())
+                            .ifModifiedAt(keys.latestBackup(), cached.modRevision())
                             .delete(keys.latestBackup()),
-                    CALL);
+                    CALL_TIMEOUT);
         } catch (EtcdException e) {
-            log.warn("the other agents do not know that {} cannot be used: {}", bad.name(), e.getMessage());
+            log.warn("the other agents do not know that {} cannot be used: {}", corruptBackup.name(), e.getMessage());
         }
     }
 
@@ -550,63 +560,71 @@ public final class Backups implements AutoCloseable {
 
     /** The backups on this node, and the newest backup of the cluster as it was last read. */
     public BackupsView view() {
-        Optional<Newest> newest = known.newest();
+        Optional<LatestBackupRecord> latest = cached.latest();
         return new BackupsView(
                 files.directory().toString(),
-                settings.interval().map(Duration::toSeconds).orElse(null),
-                newest.map(told -> new LatestBackup(
-                                told.memberId(), told.memberName(), told.host(), told.file(), age().toSeconds()))
+                config.interval().map(Duration::toSeconds).orElse(null),
+                latest.map(backup -> new LatestBackup(
+                                backup.memberId(),
+                                backup.memberName(),
+                                backup.host(),
+                                backup.file(),
+                                age().toSeconds()))
                         .orElse(null),
                 backups.stream()
                         .map(backup -> new BackupView(
                                 backup.name(),
-                                backup.at().toString(),
+                                backup.startedAt().toString(),
                                 backup.revision(),
                                 backup.bytes(),
-                                backup.damaged()))
+                                backup.corrupt()))
                         .toList(),
                 task.orElse(null),
-                trouble().orElse(null));
+                describeErrors().orElse(null));
     }
 
     /** What keeps this node from making backups, or from copying them, for operators. */
-    private Optional<String> trouble() {
-        Optional<String> stuck = loop.timeSinceProgress().compareTo(LONGEST_TURN) > 0
+    private Optional<String> describeErrors() {
+        Optional<String> diskError = loop.timeSinceProgress().compareTo(MAX_CLAIM_AGE) > 0
                 ? Optional.of("the disk of " + files.directory() + " does not answer")
                 : Optional.empty();
-        return Stream.of(stuck, obstacle, trouble, steps.trouble(), revisionWarning)
+        return Stream.of(diskError, blocker, lastError, hooks.lastError(), revisionWarning)
                 .flatMap(Optional::stream)
                 .reduce((one, another) -> one + "; " + another);
     }
 
     /** The age of the newest backup; if there is none, how long this agent has known that. */
-    public record Watched(Duration interval, Duration age, boolean failing) {}
+    public record BackupStatus(Duration interval, Duration age, boolean failing) {}
 
     /** Empty if no backups are scheduled. Never blocks. */
-    public Optional<Watched> watched() {
-        return settings.interval()
-                .map(interval -> new Watched(interval, age(), trouble().isPresent()));
+    public Optional<BackupStatus> status() {
+        return config.interval()
+                .map(interval ->
+                        new BackupStatus(interval, age(), describeErrors().isPresent()));
     }
 
     /** The health check that shows whether the newest backup is recent enough. Never blocks. */
     public Optional<CheckView> check() {
-        return watched().map(now -> {
-            double most = 2.0 * now.interval().toSeconds();
-            boolean late = now.age().toSeconds() > most;
-            String newest = known.newest()
-                    .map(backup -> "The newest backup of the cluster was begun at " + backup.begunAt() + " on "
+        return status().map(status -> {
+            double maxAgeSeconds = 2.0 * status.interval().toSeconds();
+            boolean overdue = status.age().toSeconds() > maxAgeSeconds;
+            String latest = cached.latest()
+                    .map(backup -> "The newest backup of the cluster was begun at " + backup.startedAt() + " on "
                             + backup.host() + ".")
                     .orElse("No backup of the cluster is known.");
-            boolean bad = late || now.failing();
+            boolean degraded = overdue || status.failing();
             return new CheckView(
                     "backup-age",
-                    bad ? CheckState.WARNING : CheckState.OK,
-                    newest + trouble().map(why -> " On this node " + why).orElse(""),
-                    (double) now.age().toSeconds(),
-                    most,
+                    degraded ? CheckState.WARNING : CheckState.OK,
+                    latest
+                            + describeErrors()
+                                    .map(reason -> " On this node " + reason)
+                                    .orElse(""),
+                    (double) status.age().toSeconds(),
+                    maxAgeSeconds,
                     "seconds",
                     "If the disks of a quorum are lost, all that was written since the newest backup is lost.",
-                    bad
+                    degraded
                             ? "See what keeps the agents from it: journalctl -u etcd-agent -g backup. To make one now:"
                                     + " etcd-agentctl backup now"
                             : null);

@@ -40,7 +40,7 @@ public record AgentConfig(
         Duration healthInterval,
         Duration verifyTime,
         Duration stepTime,
-        Backups.Settings backups,
+        Backups.BackupConfig backups,
         Optional<InetSocketAddress> metricsPort,
         Level logLevel,
         Optional<TlsListener.Settings> remote,

@@ -170,21 +170,21 @@ final class ConfigParser {
                 .orElseGet(() -> check.parseThreshold(check.defaultThreshold()));
     }
 
-    private Backups.Settings backups() {
-        return new Backups.Settings(
+    private Backups.BackupConfig backups() {
+        return new Backups.BackupConfig(
                 optional(Setting.BACKUP_EVERY, ConfigParser::period, PERIODS),
                 optionalPath(Setting.BACKUP_DIR).orElseGet(() -> Path.of(value(Setting.STATE_DIR), "backups")),
                 parse(
                         Setting.BACKUP_KEEP,
                         ConfigParser::backupsToKeep,
                         "a number and a time such as 4,2d",
-                        new BackupFiles.Keep(1, Duration.ZERO)));
+                        new BackupFiles.Retention(1, Duration.ZERO)));
     }
 
-    private static BackupFiles.Keep backupsToKeep(String text) {
+    private static BackupFiles.Retention backupsToKeep(String text) {
         String[] parts = text.split(",", -1);
         require(parts.length == 2 && parts[0].strip().matches("[1-9]\\d{0,3}"), text);
-        return new BackupFiles.Keep(Integer.parseInt(parts[0].strip()), period(parts[1]));
+        return new BackupFiles.Retention(Integer.parseInt(parts[0].strip()), period(parts[1]));
     }
 
     private static Duration period(String text) {

@@ -111,8 +111,8 @@ public final class AgentMetrics {
         writeDisruption(page, sharedState.disruption());
         writeOperations(page, operations.current().map(OperationView::kind), operations.pendingWork());
         rollouts.latest().ifPresent(latest -> writeRollout(page, latest));
-        page.put("etcd_agent_rollout_unsupported", rollouts.notUnderstood().isPresent());
-        backups.watched().ifPresent(status -> writeBackups(page, status));
+        page.put("etcd_agent_rollout_unsupported", rollouts.formatError().isPresent());
+        backups.status().ifPresent(status -> writeBackups(page, status));
         writeProcessMetrics(page);
         return page.text();
     }
@@ -282,7 +282,7 @@ public final class AgentMetrics {
         }
     }
 
-    static void writeBackups(PrometheusText page, Backups.Watched status) {
+    static void writeBackups(PrometheusText page, Backups.BackupStatus status) {
         page.put("etcd_agent_backup_interval_seconds", status.interval());
         page.put("etcd_agent_backup_age_seconds", status.age());
         page.put("etcd_agent_backup_failing", status.failing());

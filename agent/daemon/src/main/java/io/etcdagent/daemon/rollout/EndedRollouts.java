@@ -25,7 +25,9 @@ public final class EndedRollouts {
         this.file = file;
         try {
             if (file.isPresent()) {
-                file.get().read().ifPresent(text -> ids.addAll(text.lines().toList()));
+                file.get()
+                        .read()
+                        .ifPresent(content -> ids.addAll(content.lines().toList()));
             }
         } catch (IOException e) {
             log.warn("Cannot read which rollouts have ended: {}", e.toString());

@@ -26,15 +26,15 @@ import org.jspecify.annotations.Nullable;
  * @param text the window in the form that {@link #parse} reads, always with a time zone, so that it means the same on
  *     every host
  * @param days the days on which it opens
- * @param to the end; on the next day unless it is later than {@code from}
+ * @param end the end; on the next day unless it is later than {@code from}
  */
-record MaintenanceWindow(String text, Set<DayOfWeek> days, LocalTime from, LocalTime to, ZoneId zone) {
+record MaintenanceWindow(String text, Set<DayOfWeek> days, LocalTime start, LocalTime end, ZoneId zone) {
 
-    private static final Pattern FORM =
+    private static final Pattern SYNTAX =
             Pattern.compile("(?:([A-Za-z.,]+) +)?([0-9]{1,2}:[0-9]{2})-([0-9]{1,2}:[0-9]{2})(?: +([A-Za-z0-9_/+-]+))?");
 
-    private static final DateTimeFormatter TIME = DateTimeFormatter.ofPattern("H:mm", Locale.ROOT);
-    private static final Path LOCAL_TIME = Path.of("/etc/localtime");
+    private static final DateTimeFormatter TIME_FORMAT = DateTimeFormatter.ofPattern("H:mm", Locale.ROOT);
+    private static final Path LOCALTIME_FILE = Path.of("/etc/localtime");
 
     /**
      * Reads weekdays, times and time zone as systemd.time(7) writes them, such as {@code Mon..Thu,Sat 22:00-02:00 UTC}.
@@ -43,22 +43,22 @@ record MaintenanceWindow(String text, Set<DayOfWeek> days, LocalTime from, Local
      * @throws DateTimeException with a message for operators
      */
     static MaintenanceWindow parse(String text) {
-        return parse(text, LOCAL_TIME);
+        return parse(text, LOCALTIME_FILE);
     }
 
-    static MaintenanceWindow parse(String text, Path localTime) {
-        Matcher parts = FORM.matcher(text.strip());
+    static MaintenanceWindow parse(String text, Path localtimeFile) {
+        Matcher matcher = SYNTAX.matcher(text.strip());
         try {
-            if (!parts.matches()) {
+            if (!matcher.matches()) {
                 throw new DateTimeException("expected weekdays and two times of day");
             }
-            String named = parts.group(4);
-            ZoneId zone = ZoneId.of(named == null ? zone(localTime) : named);
+            String zoneName = matcher.group(4);
+            ZoneId zone = ZoneId.of(zoneName == null ? hostZone(localtimeFile) : zoneName);
             return new MaintenanceWindow(
-                    named == null ? text.strip() + " " + zone : text.strip(),
-                    days(parts.group(1)),
-                    LocalTime.parse(parts.group(2), TIME),
-                    LocalTime.parse(parts.group(3), TIME),
+                    zoneName == null ? text.strip() + " " + zone : text.strip(),
+                    parseDays(matcher.group(1)),
+                    LocalTime.parse(matcher.group(2), TIME_FORMAT),
+                    LocalTime.parse(matcher.group(3), TIME_FORMAT),
                     zone);
         } catch (DateTimeException e) {
             throw new DateTimeException(
@@ -72,26 +72,26 @@ record MaintenanceWindow(String text, Set<DayOfWeek> days, LocalTime from, Local
      * The time zone of this host, as systemd finds it (localtime(5)); the JDK would look at TZ and at other files
      * first.
      */
-    private static String zone(Path localTime) {
+    private static String hostZone(Path localtimeFile) {
         try {
-            return Files.readSymbolicLink(localTime).toString().replaceFirst(".*/zoneinfo/", "");
+            return Files.readSymbolicLink(localtimeFile).toString().replaceFirst(".*/zoneinfo/", "");
         } catch (IOException e) {
-            if (Files.notExists(localTime)) {
+            if (Files.notExists(localtimeFile)) {
                 return "UTC";
             }
             throw new DateTimeException("the time zone of this host is not known; add one", e);
         }
     }
 
-    private static Set<DayOfWeek> days(@Nullable String list) {
+    private static Set<DayOfWeek> parseDays(@Nullable String list) {
         if (list == null) {
             return EnumSet.allOf(DayOfWeek.class);
         }
         Set<DayOfWeek> days = EnumSet.noneOf(DayOfWeek.class);
         for (String range : list.split(",", -1)) {
-            String[] ends = range.split("\\.\\.", 2);
-            DayOfWeek last = day(ends[ends.length - 1]);
-            for (DayOfWeek day = day(ends[0]); day != last; day = day.plus(1)) {
+            String[] bounds = range.split("\\.\\.", 2);
+            DayOfWeek last = parseDay(bounds[bounds.length - 1]);
+            for (DayOfWeek day = parseDay(bounds[0]); day != last; day = day.plus(1)) {
                 days.add(day);
             }
             days.add(last);
@@ -99,27 +99,27 @@ record MaintenanceWindow(String text, Set<DayOfWeek> days, LocalTime from, Local
         return days;
     }
 
-    private static DayOfWeek day(String word) {
+    private static DayOfWeek parseDay(String name) {
         return Stream.of(DayOfWeek.values())
-                .filter(day -> day.name().equalsIgnoreCase(word)
-                        || day.name().substring(0, 3).equalsIgnoreCase(word))
+                .filter(day -> day.name().equalsIgnoreCase(name)
+                        || day.name().substring(0, 3).equalsIgnoreCase(name))
                 .findFirst()
-                .orElseThrow(() -> new DateTimeException("'" + word + "' is not a weekday"));
+                .orElseThrow(() -> new DateTimeException("'" + name + "' is not a weekday"));
     }
 
     /** When the window opens next; empty while it is open. */
-    Optional<ZonedDateTime> closedUntil(Instant now) {
+    Optional<ZonedDateTime> nextOpening(Instant now) {
         // A window that ends after midnight may have opened yesterday.
         LocalDate day = now.atZone(zone).toLocalDate().minusDays(1);
         while (true) {
-            Instant opens = day.atTime(from).atZone(zone).toInstant();
-            Instant closes = (to.isAfter(from) ? day : day.plusDays(1))
-                    .atTime(to)
+            Instant opensAt = day.atTime(start).atZone(zone).toInstant();
+            Instant closesAt = (end.isAfter(start) ? day : day.plusDays(1))
+                    .atTime(end)
                     .atZone(zone)
                     .toInstant();
             // When the clocks go forward, nothing may be left of that day's window.
-            if (days.contains(day.getDayOfWeek()) && now.isBefore(closes) && opens.isBefore(closes)) {
-                return Optional.of(opens.atZone(zone)).filter(opening -> opens.isAfter(now));
+            if (days.contains(day.getDayOfWeek()) && now.isBefore(closesAt) && opensAt.isBefore(closesAt)) {
+                return Optional.of(opensAt.atZone(zone)).filter(opening -> opensAt.isAfter(now));
             }
             day = day.plusDays(1);
         }

@@ -38,54 +38,54 @@ import org.jspecify.annotations.Nullable;
  *     into another cluster, where the agents ignore it
  * @param view the public view; its revision is that at which the rollout was read, and has no meaning in the stored
  *     value
- * @param others the IDs of the members that the rollout does not include
- * @param run the member's run of etcd when the newest turn began, which later shows whether it was restarted; null
+ * @param excludedIds the IDs of the members that the rollout does not include
+ * @param invocationId the member's run of etcd when the newest turn began, which later shows whether it was restarted; null
  *     before the first turn
- * @param key identifies repeated requests to start this rollout, even at another node; null if there is none
+ * @param idempotencyKey identifies repeated requests to start this rollout, even at another node; null if there is none
  * @param window when members may be stopped, as {@link MaintenanceWindow#parse} reads it; null for any time
  */
 @Json
 public record Rollout(
         String clusterId,
         RolloutView view,
-        List<String> others,
-        @Nullable String run,
-        @Nullable IdempotencyKey key,
+        List<String> excludedIds,
+        @Nullable String invocationId,
+        @Nullable IdempotencyKey idempotencyKey,
         @Nullable String window) {
 
     String id() {
         return view.id();
     }
 
-    boolean running() {
+    boolean isRunning() {
         return view.state() == RolloutState.RUNNING;
     }
 
     /** When its window opens next; empty if it is open, or if there is none. */
-    Optional<ZonedDateTime> closedUntil(Instant now) {
+    Optional<ZonedDateTime> nextOpening(Instant now) {
         return Optional.ofNullable(window)
-                .flatMap(text -> MaintenanceWindow.parse(text).closedUntil(now));
+                .flatMap(text -> MaintenanceWindow.parse(text).nextOpening(now));
     }
 
     /** Whether it is running or paused, so that no other can be started. */
-    boolean active() {
-        return running() || view.state() == RolloutState.PAUSED;
+    boolean isActive() {
+        return isRunning() || view.state() == RolloutState.PAUSED;
     }
 
-    boolean isOf(ClusterId cluster) {
+    boolean belongsTo(ClusterId cluster) {
         return clusterId.equals(cluster.hex());
     }
 
     /** Why no agent of this cluster carries it out. */
-    String foreign(ClusterId here) {
+    String describeClusterMismatch(ClusterId localCluster) {
         return "the newest rollout in etcd, " + id() + ", was declared in cluster " + clusterId + ", but this is "
-                + here.hex()
+                + localCluster.hex()
                 + ": it came with a snapshot of that cluster's data; no agent carries it out, and a new one can be"
                 + " started";
     }
 
     /** The state, as a phrase that follows the rollout's ID. */
-    String standing() {
+    String describeState() {
         return switch (view.state()) {
             case PLANNED -> "is only planned";
             case RUNNING -> "is running";
@@ -107,7 +107,7 @@ public record Rollout(
         return member.name() + " (" + member.id() + ")";
     }
 
-    boolean tooManyFailed() {
+    boolean isFailureBudgetExceeded() {
         return view.membersInState(RolloutMemberState.FAILED).size() > view.failureBudget();
     }
 
@@ -118,7 +118,7 @@ public record Rollout(
 
     /** The public view, with the members in the planned order. */
     RolloutView view(Optional<MemberId> leader) {
-        return view(view.notes(), inOrder(view.members(), leader), view.revision());
+        return view(view.notes(), sortMembers(view.members(), leader), view.revision());
     }
 
     /**
@@ -131,12 +131,12 @@ public record Rollout(
      *
      * @param leader the current leader, if known
      */
-    Optional<RolloutMemberView> next(Optional<MemberId> leader) {
-        return tooManyFailed()
+    Optional<RolloutMemberView> nextMember(Optional<MemberId> leader) {
+        return isFailureBudgetExceeded()
                 ? Optional.empty()
                 : Stream.concat(
                                 view.membersInState(RolloutMemberState.RUNNING).stream(),
-                                inOrder(view.membersInState(RolloutMemberState.PENDING), leader).stream())
+                                sortMembers(view.membersInState(RolloutMemberState.PENDING), leader).stream())
                         .findFirst();
     }
 
@@ -144,7 +144,7 @@ public record Rollout(
      * First the members that have begun, in the order in which they began, then followers by ID, and last the current
      * leader.
      */
-    static List<RolloutMemberView> inOrder(List<RolloutMemberView> members, Optional<MemberId> leader) {
+    static List<RolloutMemberView> sortMembers(List<RolloutMemberView> members, Optional<MemberId> leader) {
         return members.stream()
                 .sorted(Comparator.comparing(
                                 (RolloutMemberView member) -> Objects.requireNonNullElse(member.startedAt(), "~"))
@@ -158,25 +158,25 @@ public record Rollout(
      * Ends the rollout if all its members are done, or pauses it if too many have failed. Otherwise returns it
      * unchanged.
      */
-    Rollout concluded(String now) {
+    Rollout conclude(String now) {
         List<RolloutMemberView> failed = view.membersInState(RolloutMemberState.FAILED);
-        boolean allOver = view.membersInState(RolloutMemberState.PENDING).isEmpty()
+        boolean allFinished = view.membersInState(RolloutMemberState.PENDING).isEmpty()
                 && view.membersInState(RolloutMemberState.RUNNING).isEmpty();
-        if (active() && allOver && failed.isEmpty()) {
-            return ended(RolloutState.SUCCEEDED, success(), now);
+        if (isActive() && allFinished && failed.isEmpty()) {
+            return end(RolloutState.SUCCEEDED, successSummary(), now);
         }
-        if (!running() || !(allOver || tooManyFailed())) {
+        if (!isRunning() || !(allFinished || isFailureBudgetExceeded())) {
             return this;
         }
-        String why = failed.stream()
+        String reason = failed.stream()
                 .map(member -> label(member) + " failed: " + member.message())
                 .collect(Collectors.joining("; "));
-        return tooManyFailed()
-                ? paused("the agents, because of a failure", why, now)
-                : ended(RolloutState.FAILED, "ended, but " + why, now);
+        return isFailureBudgetExceeded()
+                ? pause("the agents, because of a failure", reason, now)
+                : end(RolloutState.FAILED, "ended, but " + reason, now);
     }
 
-    private String success() {
+    private String successSummary() {
         int all = view.members().size();
         int done = view.membersInState(RolloutMemberState.SUCCEEDED).size();
         String what = view.kind() == RolloutKind.RESTART ? "restarted" : "defragmented";
@@ -189,38 +189,39 @@ public record Rollout(
     /**
      * Adapts the rollout to a changed member list: ignores new members, skips removed ones, and notes both.
      *
-     * @param cluster the member list, read through a quorum and after this rollout, because an older list would lack a
+     * @param memberList the member list, read through a quorum and after this rollout, because an older list would lack a
      *     member that has just joined
      */
-    Rollout following(MemberList cluster, String now) {
+    Rollout reconcile(MemberList memberList, String now) {
         List<String> notes = new ArrayList<>(view.notes());
         List<RolloutMemberView> members = new ArrayList<>();
         for (RolloutMemberView member : view.members()) {
-            boolean settled =
+            boolean finished =
                     member.state() == RolloutMemberState.SUCCEEDED || member.state() == RolloutMemberState.SKIPPED;
-            if (settled || cluster.find(MemberId.parse(member.id())).isPresent()) {
+            if (finished || memberList.find(MemberId.parse(member.id())).isPresent()) {
                 members.add(member);
             } else {
-                String why = "removed from the cluster meanwhile";
-                members.add(become(member, RolloutMemberState.SKIPPED, why, List.of(), now));
+                String reason = "removed from the cluster meanwhile";
+                members.add(become(member, RolloutMemberState.SKIPPED, reason, List.of(), now));
                 notes.add(label(member) + " was removed from the cluster (noted " + now + "): it is skipped");
             }
         }
-        List<String> known = new ArrayList<>(others);
-        for (Member member : cluster.members()) {
-            if (member(member.id()).isEmpty() && !known.contains(member.id().hex())) {
-                known.add(member.id().hex());
+        List<String> excluded = new ArrayList<>(excludedIds);
+        for (Member member : memberList.members()) {
+            if (member(member.id()).isEmpty() && !excluded.contains(member.id().hex())) {
+                excluded.add(member.id().hex());
                 notes.add(member.label() + " joined the cluster after the rollout had begun (noted " + now
                         + "): it is left alone");
             }
         }
-        return new Rollout(clusterId, view(notes, members, view.revision()), known, run, key, window);
+        return new Rollout(
+                clusterId, view(notes, members, view.revision()), excluded, invocationId, idempotencyKey, window);
     }
 
     /**
      * Refuses to end a pause that the caller has not seen, because a member that has failed since would be retried too.
      */
-    void requirePause(String since) throws RequestRefusedException {
+    void requirePausedSince(String since) throws RequestRefusedException {
         RolloutPause pause = view.pause();
         if (pause != null && !pause.since().equals(since)) {
             throw new RequestRefusedException(
@@ -237,28 +238,32 @@ public record Rollout(
      * <p>Paused: no agent begins with another member, and a member that is down is brought back. Running: failed
      * members are retried. Aborted: like paused, but for good.
      */
-    Rollout changed(RolloutState wanted, String by, String reason, String now) throws RequestRefusedException {
-        if (view.state() == wanted) {
+    Rollout transitionTo(RolloutState target, String requestedBy, String reason, String now)
+            throws RequestRefusedException {
+        if (view.state() == target) {
             return this;
         }
-        if (!active()) {
+        if (!isActive()) {
             throw new RequestRefusedException(
                     RequestRefusedException.Reason.CONFLICT,
-                    "rollout " + id() + " " + standing() + " (" + view.message()
+                    "rollout " + id() + " " + describeState() + " (" + view.message()
                             + "); it can no longer be changed; see: etcd-agentctl rollout",
                     ConflictView.of(view));
         }
-        String words = " by " + by + (reason.isEmpty() ? "" : ": " + reason);
-        return switch (wanted) {
+        String message = " by " + requestedBy + (reason.isEmpty() ? "" : ": " + reason);
+        return switch (target) {
             case PAUSED ->
-                paused(new RolloutPause(by, reason, now), "paused" + words + "; no further member is stopped");
-            case RUNNING -> standing(RolloutState.RUNNING, "resumed" + words, null, null, triedAgain(now));
-            case ABORTED -> ended(RolloutState.ABORTED, "aborted" + words, now);
-            case PLANNED, SUCCEEDED, FAILED -> throw new IllegalArgumentException("nobody can ask for " + wanted);
+                pause(
+                        new RolloutPause(requestedBy, reason, now),
+                        "paused" + message + "; no further member is stopped");
+            case RUNNING ->
+                describeState(RolloutState.RUNNING, "resumed" + message, null, null, resetFailedMembers(now));
+            case ABORTED -> end(RolloutState.ABORTED, "aborted" + message, now);
+            case PLANNED, SUCCEEDED, FAILED -> throw new IllegalArgumentException("nobody can ask for " + target);
         };
     }
 
-    private List<RolloutMemberView> triedAgain(String now) {
+    private List<RolloutMemberView> resetFailedMembers(String now) {
         return view.members().stream()
                 .map(member -> member.state() == RolloutMemberState.FAILED
                         ? become(member, RolloutMemberState.PENDING, "to be tried again", List.of(), now)
@@ -267,16 +272,16 @@ public record Rollout(
     }
 
     /** Pauses the rollout on behalf of the agents. */
-    Rollout paused(String by, String why, String now) {
-        return paused(new RolloutPause(by, why, now), "paused, no further member is stopped: " + why);
+    Rollout pause(String by, String reason, String now) {
+        return pause(new RolloutPause(by, reason, now), "paused, no further member is stopped: " + reason);
     }
 
-    private Rollout paused(RolloutPause pause, String message) {
-        return standing(RolloutState.PAUSED, message, null, pause, view.members());
+    private Rollout pause(RolloutPause pause, String message) {
+        return describeState(RolloutState.PAUSED, message, null, pause, view.members());
     }
 
-    Rollout ended(RolloutState end, String message, String now) {
-        return standing(end, message, now, null, view.members());
+    Rollout end(RolloutState end, String message, String now) {
+        return describeState(end, message, now, null, view.members());
     }
 
     /** Returns a copy with one member changed. */
@@ -289,19 +294,19 @@ public record Rollout(
 
     /** Returns a copy in which a member's turn has begun, with the run of etcd that this turn will end. */
     Rollout with(RolloutMemberView begun, String runToEnd) {
-        return new Rollout(clusterId, with(begun).view, others, runToEnd, key, window);
+        return new Rollout(clusterId, with(begun).view, excludedIds, runToEnd, idempotencyKey, window);
     }
 
     /** Returns a copy as read at this revision of etcd's store. */
-    Rollout at(long revision) {
+    Rollout withRevision(long revision) {
         return with(view(view.notes(), view.members(), revision));
     }
 
     private Rollout with(RolloutView next) {
-        return new Rollout(clusterId, next, others, run, key, window);
+        return new Rollout(clusterId, next, excludedIds, invocationId, idempotencyKey, window);
     }
 
-    private Rollout standing(
+    private Rollout describeState(
             RolloutState state,
             String message,
             @Nullable String endedAt,

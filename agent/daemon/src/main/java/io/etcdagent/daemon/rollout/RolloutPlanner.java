@@ -39,7 +39,7 @@ import java.util.Set;
 import java.util.stream.Collectors;
 
 /**
- * Starts a rollout: chooses its members, and checks that the whole cluster is ready. {@link Rollout#next} then decides
+ * Starts a rollout: chooses its members, and checks that the whole cluster is ready. {@link Rollout#nextMember} then decides
  * whose turn it is.
  */
 public final class RolloutPlanner {
@@ -48,9 +48,9 @@ public final class RolloutPlanner {
      * How long to wait for missing agents, because one that was just installed appears in the registry a moment later.
      * This is well below the ten seconds after which etcd-agentctl gives up.
      */
-    private static final Duration AGENTS_APPEAR = Duration.ofSeconds(6);
+    private static final Duration AGENT_REGISTRATION_TIMEOUT = Duration.ofSeconds(6);
 
-    private static final Duration LOOK_FOR_AGENTS = Duration.ofMillis(500);
+    private static final Duration POLL_INTERVAL = Duration.ofMillis(500);
 
     private final RolloutStore store;
     private final AgentRegistry registry;
@@ -73,37 +73,37 @@ public final class RolloutPlanner {
      * Starts the rollout if no other one is active and every gate is open. A repeated request returns the rollout that
      * the first one started.
      */
-    Rollout declare(LocalNode node, RolloutRequest request, String requestedBy, Optional<IdempotencyKey> key)
+    Rollout start(LocalNode node, RolloutRequest request, String requestedBy, Optional<IdempotencyKey> key)
             throws RequestRefusedException {
         try {
             // Read before everything else: if somebody starts a rollout during the other reads, this number changes.
-            long declarations = store.declarations();
-            Optional<Rollout> repeated = repeated(key);
-            if (repeated.isPresent()) {
-                return repeated.get();
+            long pointerRevision = store.pointerRevision();
+            Optional<Rollout> duplicate = findDuplicate(key);
+            if (duplicate.isPresent()) {
+                return duplicate.get();
             }
-            Optional<Rollout> active = active(node);
+            Optional<Rollout> active = findActive(node);
             if (active.isPresent()) {
                 throw new RequestRefusedException(
                         Reason.CONFLICT,
-                        inTheWay(active.get()),
+                        describeConflict(active.get()),
                         ConflictView.of(active.get().view()));
             }
             ClusterView cluster = deps.cluster();
-            Rollout next = planned(node, request, requestedBy, key, cluster);
-            List<GateView> closed = Gate.failed(gates(next.view(), cluster));
-            if (!closed.isEmpty()) {
+            Rollout rollout = plan(node, request, requestedBy, key, cluster);
+            List<GateView> failedGates = Gate.failed(checkGates(rollout.view(), cluster));
+            if (!failedGates.isEmpty()) {
                 throw new RequestRefusedException(
-                        "no rollout was started: blocked by " + Gate.joinNames(closed) + ": "
-                                + closed.get(0).evidence(),
-                        closed);
+                        "no rollout was started: blocked by " + Gate.joinNames(failedGates) + ": "
+                                + failedGates.get(0).evidence(),
+                        failedGates);
             }
-            Optional<Rollout> declared = store.declare(next, declarations);
-            if (declared.isPresent()) {
-                return declared.get();
+            Optional<Rollout> created = store.create(rollout, pointerRevision);
+            if (created.isPresent()) {
+                return created.get();
             }
             // Another rollout was started first: by the same request, sent twice, or by somebody else.
-            return repeated(key)
+            return findDuplicate(key)
                     .orElseThrow(() -> new RequestRefusedException(
                             Reason.CONFLICT,
                             "another rollout was started at the same time; see: etcd-agentctl rollout"));
@@ -113,29 +113,29 @@ public final class RolloutPlanner {
     }
 
     /** Makes a dry run: returns what would be started now, with every gate, open or closed. Writes nothing. */
-    RolloutView rehearse(LocalNode node, RolloutRequest request, String requestedBy) throws RequestRefusedException {
+    RolloutView dryRun(LocalNode node, RolloutRequest request, String requestedBy) throws RequestRefusedException {
         ClusterView cluster = deps.cluster();
-        Rollout plan = planned(node, request, requestedBy, Optional.empty(), cluster);
-        List<GateView> gates = gates(plan.view(), cluster);
-        gates.add(noOtherRollout(node));
-        List<GateView> closed = Gate.failed(gates);
-        String message = (closed.isEmpty()
+        Rollout plan = plan(node, request, requestedBy, Optional.empty(), cluster);
+        List<GateView> gates = checkGates(plan.view(), cluster);
+        gates.add(checkNoOtherRollout(node));
+        List<GateView> failedGates = Gate.failed(gates);
+        String message = (failedGates.isEmpty()
                         ? "it is possible now"
-                        : "it is not possible now, blocked by " + Gate.joinNames(closed))
+                        : "it is not possible now, blocked by " + Gate.joinNames(failedGates))
                 + "; nothing was started";
         return plan.asPlan(message, gates);
     }
 
     /** The requested rollout, as it would start now. Makes no calls. */
-    private Rollout planned(
+    private Rollout plan(
             LocalNode node,
             RolloutRequest request,
             String requestedBy,
             Optional<IdempotencyKey> key,
             ClusterView cluster)
             throws RequestRefusedException {
-        Optional<MaintenanceWindow> window = window(request);
-        List<RolloutMemberView> members = members(request, cluster, time.timestamp());
+        Optional<MaintenanceWindow> window = parseWindow(request);
+        List<RolloutMemberView> members = planMembers(request, cluster, time.timestamp());
         RolloutKind kind = Objects.requireNonNullElse(request.kind(), RolloutKind.RESTART);
         RolloutView view = new RolloutView(
                 Operations.newId(time.now()),
@@ -149,29 +149,29 @@ public final class RolloutPlanner {
                 request.hook(),
                 OperationRequest.settleTime(request.settleSeconds()).toMillis(),
                 request.failureBudget(),
-                olderThan(request).map(EtcdVersion::toString).orElse(null),
+                versionThreshold(request).map(EtcdVersion::toString).orElse(null),
                 request.window(),
                 null,
-                window.map(known -> "no member is stopped outside of the window " + known.text()).stream()
+                window.map(parsed -> "no member is stopped outside of the window " + parsed.text()).stream()
                         .toList(),
                 List.of(),
                 members,
                 0);
-        List<String> meant = members.stream().map(RolloutMemberView::id).toList();
-        List<String> others = all(cluster).stream()
+        List<String> memberIds = members.stream().map(RolloutMemberView::id).toList();
+        List<String> excludedIds = allMembers(cluster).stream()
                 .map(member -> member.id().hex())
-                .filter(id -> !meant.contains(id))
+                .filter(id -> !memberIds.contains(id))
                 .toList();
         return new Rollout(
                 node.cluster().hex(),
                 view,
-                others,
+                excludedIds,
                 null,
                 key.orElse(null),
                 window.map(MaintenanceWindow::text).orElse(null));
     }
 
-    private static Optional<MaintenanceWindow> window(RolloutRequest request) throws RequestRefusedException {
+    private static Optional<MaintenanceWindow> parseWindow(RolloutRequest request) throws RequestRefusedException {
         try {
             return Optional.ofNullable(request.window()).map(MaintenanceWindow::parse);
         } catch (DateTimeException e) {
@@ -180,34 +180,35 @@ public final class RolloutPlanner {
     }
 
     /** Members of this version or a newer one are skipped. */
-    private static Optional<EtcdVersion> olderThan(RolloutRequest request) {
+    private static Optional<EtcdVersion> versionThreshold(RolloutRequest request) {
         return Optional.ofNullable(request.ifVersionOlderThan()).flatMap(EtcdVersion::parse);
     }
 
     /** The rollout that was started with the same key. */
-    private Optional<Rollout> repeated(Optional<IdempotencyKey> key)
+    private Optional<Rollout> findDuplicate(Optional<IdempotencyKey> key)
             throws CoordinationException, RequestRefusedException {
         if (key.isEmpty()) {
             return Optional.empty();
         }
-        for (Rollout known : store.history()) {
-            IdempotencyKey earlier = known.key();
-            if (earlier != null && key.get().isRetryOf(earlier, "rollout", ConflictView.of(known.view()))) {
-                return Optional.of(known);
+        for (Rollout rollout : store.history()) {
+            IdempotencyKey previousKey = rollout.idempotencyKey();
+            if (previousKey != null && key.get().isRetryOf(previousKey, "rollout", ConflictView.of(rollout.view()))) {
+                return Optional.of(rollout);
             }
         }
         return Optional.empty();
     }
 
     /** The rollout that is running or paused. One that came with another cluster's data does not count. */
-    private Optional<Rollout> active(LocalNode node) throws CoordinationException {
-        return store.current().filter(rollout -> rollout.active() && rollout.isOf(node.cluster()));
+    private Optional<Rollout> findActive(LocalNode node) throws CoordinationException {
+        return store.current().filter(rollout -> rollout.isActive() && rollout.belongsTo(node.cluster()));
     }
 
-    private static String inTheWay(Rollout active) {
-        return "rollout " + active.id() + ", requested by " + active.view().requestedBy() + ", " + active.standing()
+    private static String describeConflict(Rollout active) {
+        return "rollout " + active.id() + ", requested by " + active.view().requestedBy() + ", "
+                + active.describeState()
                 + " (" + active.view().message() + "); "
-                + (active.running()
+                + (active.isRunning()
                         ? "watch it with: etcd-agentctl rollout watch"
                         : "resume or abort it first: etcd-agentctl rollout resume, etcd-agentctl rollout abort");
     }
@@ -216,20 +217,20 @@ public final class RolloutPlanner {
      * The chosen members in the planned order, followers by ID and the leader last. A dry run gives the reason for each
      * place, which may not hold later. Makes no calls.
      */
-    static List<RolloutMemberView> members(RolloutRequest request, ClusterView cluster, String now)
+    static List<RolloutMemberView> planMembers(RolloutRequest request, ClusterView cluster, String now)
             throws RequestRefusedException {
         List<String> names = request.members();
-        List<Member> chosen = names == null
+        List<Member> selected = names == null
                 ? cluster.members().map(MemberList::voters).orElse(List.of())
-                : named(names, all(cluster));
+                : resolveMembers(names, allMembers(cluster));
         Optional<MemberId> leader = cluster.statuses()
                 .filter(MemberStatus::isLeader)
                 .map(MemberStatus::memberId)
                 .findFirst();
-        Optional<EtcdVersion> olderThan = olderThan(request);
+        Optional<EtcdVersion> threshold = versionThreshold(request);
         List<RolloutMemberView> members = new ArrayList<>();
-        for (Member member : chosen) {
-            String place = leader.filter(member.id()::equals).isEmpty()
+        for (Member member : selected) {
+            String explanation = leader.filter(member.id()::equals).isEmpty()
                     ? "follower, by id"
                     : "last: it is the leader now, and transfers leadership before it is "
                             + (request.kind() == RolloutKind.DEFRAGMENT ? "defragmented" : "stopped");
@@ -238,56 +239,58 @@ public final class RolloutPlanner {
                     member.name(),
                     RolloutMemberState.PENDING,
                     null,
-                    request.dryRun() ? place : "",
+                    request.dryRun() ? explanation : "",
                     null,
                     null,
                     List.of(),
                     List.of(),
                     null);
-            Optional<String> newEnough =
-                    olderThan.isEmpty() ? Optional.empty() : newEnough(version(member, cluster), olderThan.get());
-            members.add(newEnough
-                    .map(why -> Rollout.become(view, RolloutMemberState.SKIPPED, why, List.of(), now))
+            Optional<String> skipReason = threshold.isEmpty()
+                    ? Optional.empty()
+                    : versionSkipReason(version(member, cluster), threshold.get());
+            members.add(skipReason
+                    .map(reason -> Rollout.become(view, RolloutMemberState.SKIPPED, reason, List.of(), now))
                     .orElse(view));
         }
-        return Rollout.inOrder(members, leader);
+        return Rollout.sortMembers(members, leader);
     }
 
-    private static List<Member> all(ClusterView cluster) {
+    private static List<Member> allMembers(ClusterView cluster) {
         return cluster.members().map(MemberList::members).orElse(List.of());
     }
 
     /** The members with these names or IDs, each once. */
-    private static List<Member> named(List<String> names, List<Member> members) throws RequestRefusedException {
-        List<Member> chosen = new ArrayList<>();
+    private static List<Member> resolveMembers(List<String> names, List<Member> members)
+            throws RequestRefusedException {
+        List<Member> selected = new ArrayList<>();
         for (String name : names) {
-            List<Member> meant = members.stream()
+            List<Member> matches = members.stream()
                     .filter(member ->
                             member.name().equals(name) || member.id().hex().equals(name))
                     .toList();
-            if (meant.size() != 1) {
-                throw invalid((meant.isEmpty() ? "no member is called " : "several members are called ") + name
+            if (matches.size() != 1) {
+                throw invalid((matches.isEmpty() ? "no member is called " : "several members are called ") + name
                         + "; the members are "
                         + members.stream().map(Member::label).collect(Collectors.joining(", ")));
             }
-            if (meant.get(0).learner()) {
-                throw invalid(meant.get(0).label() + " is a learner, and a rollout is for voters only");
+            if (matches.get(0).learner()) {
+                throw invalid(matches.get(0).label() + " is a learner, and a rollout is for voters only");
             }
-            if (!chosen.contains(meant.get(0))) {
-                chosen.add(meant.get(0));
+            if (!selected.contains(matches.get(0))) {
+                selected.add(matches.get(0));
             }
         }
-        return chosen;
+        return selected;
     }
 
-    private static RequestRefusedException invalid(String why) {
-        return new RequestRefusedException(Reason.UNSUPPORTED, why + "; nothing was started");
+    private static RequestRefusedException invalid(String reason) {
+        return new RequestRefusedException(Reason.UNSUPPORTED, reason + "; nothing was started");
     }
 
     /** Why a member is skipped because of its version; empty if it is not skipped. */
-    static Optional<String> newEnough(EtcdVersion runs, EtcdVersion wanted) {
-        return runs.compareTo(wanted) >= 0
-                ? Optional.of("it runs etcd " + runs + ", which is not older than " + wanted)
+    static Optional<String> versionSkipReason(EtcdVersion current, EtcdVersion threshold) {
+        return current.compareTo(threshold) >= 0
+                ? Optional.of("it runs etcd " + current + ", which is not older than " + threshold)
                 : Optional.empty();
     }
 
@@ -301,34 +304,34 @@ public final class RolloutPlanner {
     }
 
     /** The stop gates of this node, and the gates for all members that the rollout works on. */
-    private List<GateView> gates(RolloutView plan, ClusterView cluster) {
+    private List<GateView> checkGates(RolloutView plan, ClusterView cluster) {
         List<GateView> gates = new ArrayList<>(deps.gates().dryRun());
-        gates.add(everyMemberHealthy(cluster));
+        gates.add(checkMembersHealthy(cluster));
         // If another gate is closed anyway, there is no need to wait for agents.
-        Duration patience = Gate.failed(gates).isEmpty() ? AGENTS_APPEAR : Duration.ZERO;
-        gates.add(everyAgentPresent(cluster, plan.membersInState(RolloutMemberState.PENDING), patience));
-        Optional.ofNullable(plan.hook()).map(this::stepCanRun).ifPresent(gates::add);
+        Duration timeout = Gate.failed(gates).isEmpty() ? AGENT_REGISTRATION_TIMEOUT : Duration.ZERO;
+        gates.add(checkAgentsPresent(cluster, plan.membersInState(RolloutMemberState.PENDING), timeout));
+        Optional.ofNullable(plan.hook()).map(this::checkHookRunnable).ifPresent(gates::add);
         return gates;
     }
 
-    private static GateView gate(GateId id, boolean open, String evidence, String remedy) {
-        return new GateView(id, true, open, evidence, open ? null : remedy, false);
+    private static GateView gate(GateId id, boolean passed, String evidence, String remedy) {
+        return new GateView(id, true, passed, evidence, passed ? null : remedy, false);
     }
 
-    private static GateView everyMemberHealthy(ClusterView cluster) {
-        List<String> sick = all(cluster).stream()
+    private static GateView checkMembersHealthy(ClusterView cluster) {
+        List<String> unhealthy = allMembers(cluster).stream()
                 .filter(member -> !cluster.isHealthy(member))
                 .map(Member::label)
                 .toList();
-        boolean open = sick.isEmpty() && !cluster.observations().isEmpty();
+        boolean passed = unhealthy.isEmpty() && !cluster.observations().isEmpty();
         return gate(
                 GateId.EVERY_MEMBER_HEALTHY,
-                open,
-                open ? "all members are healthy" : "not healthy: " + String.join(", ", sick),
+                passed,
+                passed ? "all members are healthy" : "not healthy: " + String.join(", ", unhealthy),
                 "see: etcd-agentctl health; a rollout starts only in a healthy cluster");
     }
 
-    private GateView everyAgentPresent(ClusterView cluster, List<RolloutMemberView> members, Duration patience) {
+    private GateView checkAgentsPresent(ClusterView cluster, List<RolloutMemberView> members, Duration timeout) {
         if (cluster.servingVoters().isEmpty()) {
             return gate(
                     GateId.EVERY_AGENT_PRESENT,
@@ -338,7 +341,7 @@ public final class RolloutPlanner {
         }
         List<String> missing;
         try {
-            missing = withoutAgent(members, patience);
+            missing = awaitAgents(members, timeout);
         } catch (CoordinationException e) {
             return gate(GateId.EVERY_AGENT_PRESENT, false, e.getMessage(), "see: etcd-agentctl health");
         }
@@ -352,20 +355,20 @@ public final class RolloutPlanner {
     }
 
     /** The members without a running agent. Waits until there are none or the time is up. */
-    private List<String> withoutAgent(List<RolloutMemberView> members, Duration patience) throws CoordinationException {
-        Deadline deadline = time.after(patience);
+    private List<String> awaitAgents(List<RolloutMemberView> members, Duration timeout) throws CoordinationException {
+        Deadline deadline = time.after(timeout);
         while (true) {
-            Set<String> present =
+            Set<String> registered =
                     registry.agents().stream().map(AgentView::memberId).collect(Collectors.toSet());
             List<String> missing = members.stream()
-                    .filter(member -> !present.contains(member.id()))
+                    .filter(member -> !registered.contains(member.id()))
                     .map(Rollout::label)
                     .toList();
             if (missing.isEmpty() || deadline.isExpired()) {
                 return missing;
             }
             try {
-                time.signal().await(LOOK_FOR_AGENTS);
+                time.signal().await(POLL_INTERVAL);
             } catch (InterruptedException e) {
                 Thread.currentThread().interrupt();
                 return missing;
@@ -377,25 +380,25 @@ public final class RolloutPlanner {
      * Checks the step on this node only. If it is missing on another node, the rollout pauses before anything is
      * stopped there.
      */
-    private GateView stepCanRun(String step) {
-        Optional<String> obstacle = deps.steps().blocker(step);
+    private GateView checkHookRunnable(String hook) {
+        Optional<String> blocker = deps.steps().blocker(hook);
         return gate(
                 GateId.HOOK_RUNNABLE,
-                obstacle.isEmpty(),
-                obstacle.map(why -> "the step " + step + " cannot be run on this node: " + why)
-                        .orElse("the step " + step + " can be run here"),
+                blocker.isEmpty(),
+                blocker.map(reason -> "the step " + hook + " cannot be run on this node: " + reason)
+                        .orElse("the step " + hook + " can be run here"),
                 "install it on every node, owned by root and executable, then start the rollout again");
     }
 
     /** Used only for a dry run. When a rollout is started, the transaction makes sure that there is no other. */
-    private GateView noOtherRollout(LocalNode node) {
+    private GateView checkNoOtherRollout(LocalNode node) {
 
         try {
-            Optional<Rollout> active = active(node);
+            Optional<Rollout> active = findActive(node);
             return gate(
                     GateId.NO_OTHER_ROLLOUT,
                     active.isEmpty(),
-                    active.map(RolloutPlanner::inTheWay).orElse("no other rollout is running or paused"),
+                    active.map(RolloutPlanner::describeConflict).orElse("no other rollout is running or paused"),
                     "see: etcd-agentctl rollout");
         } catch (CoordinationException e) {
             return gate(GateId.NO_OTHER_ROLLOUT, false, e.getMessage(), "see: etcd-agentctl status");

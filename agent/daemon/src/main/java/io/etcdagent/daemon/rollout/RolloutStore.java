@@ -31,29 +31,29 @@ public final class RolloutStore {
     private static final Logger log = LoggerFactory.getLogger(RolloutStore.class);
 
     /** How many rollouts are kept in etcd, including the current one. */
-    static final int REMEMBERED = 10;
+    static final int HISTORY_SIZE = 10;
 
-    private static final Duration STATUS_TIME = Duration.ofSeconds(2);
+    private static final Duration STATUS_TIMEOUT = Duration.ofSeconds(2);
 
     /** The value of the key that names the newest rollout. */
     @Json
-    public record Newest(String id) {}
+    public record CurrentPointer(String id) {}
 
     private final EtcdFailover etcd;
-    private final SharedState shared;
+    private final SharedState cache;
     private final Keys keys;
-    private final Duration callTime;
+    private final Duration callTimeout;
 
-    public RolloutStore(EtcdFailover etcd, SharedState shared, Keys keys, Duration callTime) {
+    public RolloutStore(EtcdFailover etcd, SharedState cache, Keys keys, Duration callTimeout) {
         this.etcd = etcd;
-        this.shared = shared;
+        this.cache = cache;
         this.keys = keys;
-        this.callTime = callTime;
+        this.callTimeout = callTimeout;
     }
 
-    /** @param news called whenever a rollout has changed, or may have; from any thread */
-    void listen(Runnable news) {
-        shared.addListener(keys.rollouts(), news);
+    /** @param listener called whenever a rollout has changed, or may have; from any thread */
+    void addListener(Runnable listener) {
+        cache.addListener(keys.rollouts(), listener);
     }
 
     /** The newest rollout; empty if there never was one. */
@@ -62,57 +62,57 @@ public final class RolloutStore {
     }
 
     /** The newest rollout from the cache, which makes almost no calls to etcd while nothing changes. */
-    Optional<Rollout> currentKnown() throws CoordinationException {
-        return current(shared);
+    Optional<Rollout> currentCached() throws CoordinationException {
+        return current(cache);
     }
 
-    private Optional<Rollout> current(EtcdFailover asked) throws CoordinationException {
+    private Optional<Rollout> current(EtcdFailover source) throws CoordinationException {
         return CoordinationException.call("the rollout cannot be read", () -> {
-            Optional<KeyValue> newest = asked.get(keys.currentRollout(), callTime);
-            if (newest.isEmpty()) {
+            Optional<KeyValue> pointer = source.get(keys.currentRollout(), callTimeout);
+            if (pointer.isEmpty()) {
                 return Optional.empty();
             }
-            String id = VersionedJson.read(newest.get().value(), Newest.class, keys.currentRollout())
+            String id = VersionedJson.read(pointer.get().value(), CurrentPointer.class, keys.currentRollout())
                     .id();
-            return read(asked.get(keys.rollout(id), callTime));
+            return parse(source.get(keys.rollout(id), callTimeout));
         });
     }
 
-    private Optional<Rollout> read(Optional<KeyValue> found) throws CoordinationException {
-        if (found.isEmpty()) {
+    private Optional<Rollout> parse(Optional<KeyValue> stored) throws CoordinationException {
+        if (stored.isEmpty()) {
             return Optional.empty();
         }
-        KeyValue key = found.get();
+        KeyValue key = stored.get();
         return Optional.of(
-                VersionedJson.readStrict(key.value(), Rollout.class, key.key()).at(key.modRevision()));
+                VersionedJson.readStrict(key.value(), Rollout.class, key.key()).withRevision(key.modRevision()));
     }
 
     /** The last rollouts, newest first, without those that cannot be understood. */
     List<Rollout> history() throws CoordinationException {
-        List<Rollout> newestFirst = new ArrayList<>();
-        for (KeyValue key : oldestFirst()) {
+        List<Rollout> rollouts = new ArrayList<>();
+        for (KeyValue key : listOldestFirst()) {
             try {
-                read(Optional.of(key)).ifPresent(rollout -> newestFirst.add(0, rollout));
+                parse(Optional.of(key)).ifPresent(rollout -> rollouts.add(0, rollout));
             } catch (CoordinationException e) {
                 log.debug("{}", e.getMessage());
             }
         }
-        return newestFirst;
+        return rollouts;
     }
 
-    private List<KeyValue> oldestFirst() throws CoordinationException {
+    private List<KeyValue> listOldestFirst() throws CoordinationException {
         return CoordinationException.call(
                 "the rollouts cannot be read",
-                () -> etcd.list(keys.rollouts(), callTime).stream()
+                () -> etcd.list(keys.rollouts(), callTimeout).stream()
                         .filter(key -> !key.key().equals(keys.currentRollout()))
                         .toList());
     }
 
     /** A number that changes whenever a rollout is started: the mod revision of the key that names the newest, or 0. */
-    long declarations() throws CoordinationException {
+    long pointerRevision() throws CoordinationException {
         return CoordinationException.call(
                 "the rollout cannot be read",
-                () -> etcd.get(keys.currentRollout(), callTime)
+                () -> etcd.get(keys.currentRollout(), callTimeout)
                         .map(KeyValue::modRevision)
                         .orElse(0L));
     }
@@ -121,24 +121,25 @@ public final class RolloutStore {
      * Starts a rollout unless somebody has started another one since the caller saw that the newest is over, which it
      * then stays. Deletes the oldest ones.
      *
-     * @param declarations {@link #declarations} as read before the newest rollout
+     * @param pointerRevision {@link #pointerRevision} as read before the newest rollout
      * @return the rollout as it is now in etcd; empty if somebody started another one first
      */
-    Optional<Rollout> declare(Rollout next, long declarations) throws CoordinationException {
-        List<KeyValue> old = oldestFirst();
-        String unknown = "it is not known whether rollout " + next.id() + " was started; see etcd-agentctl rollout";
-        return CoordinationException.call(unknown, () -> {
-            Transaction declaration = Transaction.begin().ifModifiedAt(keys.currentRollout(), declarations);
-            for (KeyValue forgotten : old.subList(0, Math.max(0, old.size() - REMEMBERED + 1))) {
-                declaration = declaration.delete(forgotten.key());
+    Optional<Rollout> create(Rollout rollout, long pointerRevision) throws CoordinationException {
+        List<KeyValue> existing = listOldestFirst();
+        String errorMessage =
+                "it is not known whether rollout " + rollout.id() + " was started; see etcd-agentctl rollout";
+        return CoordinationException.call(errorMessage, () -> {
+            Transaction transaction = Transaction.begin().ifModifiedAt(keys.currentRollout(), pointerRevision);
+            for (KeyValue expired : existing.subList(0, Math.max(0, existing.size() - HISTORY_SIZE + 1))) {
+                transaction = transaction.delete(expired.key());
             }
-            declaration = declaration
-                    .put(keys.rollout(next.id()), VersionedJson.write(next))
-                    .put(keys.currentRollout(), VersionedJson.write(new Newest(next.id())));
-            Transaction.Outcome outcome = etcd.commit(declaration, callTime);
+            transaction = transaction
+                    .put(keys.rollout(rollout.id()), VersionedJson.write(rollout))
+                    .put(keys.currentRollout(), VersionedJson.write(new CurrentPointer(rollout.id())));
+            Transaction.Outcome outcome = etcd.commit(transaction, callTimeout);
             return outcome.succeeded()
-                    ? Optional.of(next.at(outcome.revision()))
-                    : read(etcd.get(keys.rollout(next.id()), callTime));
+                    ? Optional.of(rollout.withRevision(outcome.revision()))
+                    : parse(etcd.get(keys.rollout(rollout.id()), callTimeout));
         });
     }
 
@@ -147,25 +148,26 @@ public final class RolloutStore {
      *
      * @return the rollout as it is now in etcd; empty if somebody changed it first
      */
-    Optional<Rollout> write(Rollout next) throws CoordinationException {
-        String key = keys.rollout(next.id());
-        String value = VersionedJson.write(next);
+    Optional<Rollout> write(Rollout rollout) throws CoordinationException {
+        String key = keys.rollout(rollout.id());
+        String value = VersionedJson.write(rollout);
         return CoordinationException.call("the rollout cannot be written", () -> {
             Transaction.Outcome outcome = etcd.commit(
                     Transaction.begin()
-                            .ifModifiedAt(key, next.view().revision())
+                            .ifModifiedAt(key, rollout.view().revision())
                             .put(key, value),
-                    callTime);
+                    callTimeout);
             return outcome.succeeded()
-                    ? Optional.of(next.at(outcome.revision()))
-                    : read(etcd.get(key, callTime).filter(found -> found.value().equals(value)));
+                    ? Optional.of(rollout.withRevision(outcome.revision()))
+                    : parse(etcd.get(key, callTimeout)
+                            .filter(stored -> stored.value().equals(value)));
         });
     }
 
     /** The current leader; empty if there is none or no member answers. */
     Optional<MemberId> leader() {
         try {
-            return Optional.of(etcd.call(STATUS_TIME, (member, deadline) -> member.status(deadline))
+            return Optional.of(etcd.call(STATUS_TIMEOUT, (member, deadline) -> member.status(deadline))
                             .leader())
                     .filter(leader -> !leader.isNone());
         } catch (EtcdException e) {
@@ -180,7 +182,7 @@ public final class RolloutStore {
     MemberList members() throws CoordinationException {
         return CoordinationException.call(
                 "the cluster's members cannot be compared with those of the rollout",
-                () -> etcd.call(callTime, (member, deadline) -> {
+                () -> etcd.call(callTimeout, (member, deadline) -> {
                     member.linearizableRead(deadline);
                     return member.members(deadline);
                 }));

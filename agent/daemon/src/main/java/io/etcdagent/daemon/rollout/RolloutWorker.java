@@ -46,26 +46,27 @@ final class RolloutWorker {
      * The minimum pause between two reads of the member list, which seldom changes. Without it, every agent would read
      * the list whenever a member makes progress.
      */
-    private static final Duration COMPARE_MEMBERS_EVERY = Duration.ofSeconds(4);
+    private static final Duration RECONCILE_INTERVAL = Duration.ofSeconds(4);
 
-    private static final DateTimeFormatter OPENING = DateTimeFormatter.ofPattern("uuuu-MM-dd HH:mm VV", Locale.ROOT);
+    private static final DateTimeFormatter OPENING_FORMAT =
+            DateTimeFormatter.ofPattern("uuuu-MM-dd HH:mm VV", Locale.ROOT);
 
     private static final Duration STATUS_TIMEOUT = Duration.ofSeconds(2);
 
     /** A Go program that crashes prints 200 lines after the cause. */
-    private static final int LOG_LINES = 500;
+    private static final int MAX_LOG_LINES = 500;
 
     private final RolloutStore store;
     private final AgentRegistry registry;
     private final Operations operations;
     private final Dependencies deps;
-    private final Duration patience;
-    private final Runnable news;
+    private final Duration gateTimeout;
+    private final Runnable wakeUp;
     private final Time time;
 
     // Used only by the thread that takes the steps.
-    private final Stall stall;
-    private Deadline compareMembers;
+    private final StallDetector stallDetector;
+    private Deadline nextReconcile;
 
     /**
      * The operation that this process started for the current turn, and whether it was cancelled because the rollout
@@ -73,235 +74,242 @@ final class RolloutWorker {
      */
     private Optional<String> operation = Optional.empty();
 
-    private boolean cancelled;
+    private boolean canceled;
 
     /** The deadline for finishing what an earlier process of this agent left. */
-    private Optional<Deadline> finishBy = Optional.empty();
+    private Optional<Deadline> pendingWorkDeadline = Optional.empty();
 
     /**
      * Acts only when {@link #step} is called.
      *
-     * @param patience how long a member waits for a closed gate when its turn has come
-     * @param news requests another look; called from any thread
+     * @param gateTimeout how long a member waits for a closed gate when its turn has come
+     * @param wakeUp requests another look; called from any thread
      */
     RolloutWorker(
             RolloutStore store,
             AgentRegistry registry,
             Operations operations,
             Dependencies deps,
-            Duration patience,
-            Runnable news) {
+            Duration gateTimeout,
+            Runnable wakeUp) {
         this.store = store;
         this.registry = registry;
         this.operations = operations;
         this.deps = deps;
-        this.patience = patience;
-        this.news = news;
+        this.gateTimeout = gateTimeout;
+        this.wakeUp = wakeUp;
         this.time = deps.time();
-        this.compareMembers = time.after(Duration.ZERO);
-        this.stall = new Stall(deps.stepTimeout(), time);
+        this.nextReconcile = time.after(Duration.ZERO);
+        this.stallDetector = new StallDetector(deps.stepTimeout(), time);
     }
 
     /**
      * Takes the next step, if one is due.
      *
-     * @param seen the rollout as it was just read
+     * @param rollout the rollout as it was just read
      */
-    void step(Rollout seen, MemberId member, Optional<MemberId> leader) throws CoordinationException {
-        if (!seen.running()) {
-            stall.forget();
+    void step(Rollout rollout, MemberId member, Optional<MemberId> leader) throws CoordinationException {
+        if (!rollout.isRunning()) {
+            stallDetector.reset();
         }
-        Rollout concluded = seen.concluded(time.timestamp());
-        Optional<RolloutMemberView> own = seen.member(member);
-        Optional<RolloutMemberView> turn = seen.running() ? seen.next(leader) : Optional.empty();
-        if (!concluded.equals(seen)) {
+        Rollout concluded = rollout.conclude(time.timestamp());
+        Optional<RolloutMemberView> localMember = rollout.member(member);
+        Optional<RolloutMemberView> nextMember = rollout.isRunning() ? rollout.nextMember(leader) : Optional.empty();
+        if (!concluded.equals(rollout)) {
             write(concluded);
-        } else if (own.isPresent() && own.get().state() == RolloutMemberState.RUNNING) {
-            continueTurn(seen, own.get());
-        } else if (turn.isEmpty() || !turn.equals(own) || !beginTurn(seen, own.get())) {
+        } else if (localMember.isPresent() && localMember.get().state() == RolloutMemberState.RUNNING) {
+            continueStep(rollout, localMember.get());
+        } else if (nextMember.isEmpty() || !nextMember.equals(localMember) || !startStep(rollout, localMember.get())) {
             // Only an agent that waits maintains the rollout as a whole, so that this never delays a turn.
-            Rollout next = maintain(seen, turn);
-            if (!next.equals(seen)) {
-                write(next);
+            Rollout updated = maintain(rollout, nextMember);
+            if (!updated.equals(rollout)) {
+                write(updated);
             }
         }
     }
 
     /** Writes a change to the rollout as a whole, which the first agent that notices it makes. */
-    private void write(Rollout next) throws CoordinationException {
-        if (store.write(next).isPresent() && !next.active()) {
+    private void write(Rollout updated) throws CoordinationException {
+        if (store.write(updated).isPresent() && !updated.isActive()) {
             OperationEvents.audit(
-                    next.view().requestedBy(),
-                    "rollout " + next.id(),
-                    next.view().state().wireName() + ": " + next.view().message());
+                    updated.view().requestedBy(),
+                    "rollout " + updated.id(),
+                    updated.view().state().wireName() + ": " + updated.view().message());
         }
-        news.run();
+        wakeUp.run();
     }
 
-    private Rollout maintain(Rollout seen, Optional<RolloutMemberView> turn) throws CoordinationException {
+    private Rollout maintain(Rollout rollout, Optional<RolloutMemberView> nextMember) throws CoordinationException {
         // Also while the rollout is paused, because the member that caused the pause may be replaced.
-        if (seen.active() && compareMembers.isExpired()) {
-            compareMembers = time.after(COMPARE_MEMBERS_EVERY);
-            Rollout followed = seen.following(store.members(), time.timestamp());
-            if (!followed.equals(seen)) {
-                return followed;
+        if (rollout.isActive() && nextReconcile.isExpired()) {
+            nextReconcile = time.after(RECONCILE_INTERVAL);
+            Rollout reconciled = rollout.reconcile(store.members(), time.timestamp());
+            if (!reconciled.equals(rollout)) {
+                return reconciled;
             }
         }
-        return turn.isEmpty() ? seen : stall.pauseIfStalled(seen, turn.get(), registry.agents());
+        return nextMember.isEmpty()
+                ? rollout
+                : stallDetector.pauseIfStalled(rollout, nextMember.get(), registry.agents());
     }
 
     /**
      * Pauses a rollout if the agent of the next member is gone, or does not begin. No other agent can take that turn,
      * and a rollout should not wait for ever without saying why.
      */
-    static final class Stall {
+    static final class StallDetector {
 
         /** Longer than an agent needs to bring its member back after a restart or a failure. */
-        private static final Duration PAUSE_AFTER = Duration.ofMinutes(3);
+        private static final Duration STALL_TIMEOUT = Duration.ofMinutes(3);
 
-        private final Duration rebootTime;
+        private final Duration rebootTimeout;
         private final Time time;
-        private Deadline pause;
-        private List<Object> waitedFor = List.of();
+        private Deadline deadline;
+        private List<Object> awaitedState = List.of();
 
-        /** @param rebootTime how long a host may be away for a reboot */
-        Stall(Duration rebootTime, Time time) {
-            this.rebootTime = rebootTime;
+        /** @param rebootTimeout how long a host may be away for a reboot */
+        StallDetector(Duration rebootTimeout, Time time) {
+            this.rebootTimeout = rebootTimeout;
             this.time = time;
-            this.pause = time.after(PAUSE_AFTER);
+            this.deadline = time.after(STALL_TIMEOUT);
         }
 
         /** Restarts the timeout, for instance when the rollout is resumed. */
-        void forget() {
-            waitedFor = List.of();
+        void reset() {
+            awaitedState = List.of();
         }
 
         /**
          * Pauses the rollout if the timeout has passed, otherwise returns it unchanged. Any progress restarts the
          * timeout. A new reason why the agent cannot begin is not progress.
          */
-        Rollout pauseIfStalled(Rollout seen, RolloutMemberView member, List<AgentView> alive) {
+        Rollout pauseIfStalled(Rollout rollout, RolloutMemberView member, List<AgentView> agents) {
             if (member.state() == RolloutMemberState.PENDING
-                    && seen.closedUntil(time.now()).isPresent()) {
-                forget();
-                return seen;
+                    && rollout.nextOpening(time.now()).isPresent()) {
+                reset();
+                return rollout;
             }
-            Optional<AgentView> agent = alive.stream()
-                    .filter(each -> each.memberId().equals(member.id()))
+            Optional<AgentView> agent = agents.stream()
+                    .filter(candidate -> candidate.memberId().equals(member.id()))
                     .findFirst();
-            boolean atWork = agent.isPresent() && member.state() == RolloutMemberState.RUNNING;
-            boolean reboots = reboots(seen, member);
-            List<Object> now = List.of(seen.id(), member.id(), member.state());
-            if (atWork || !now.equals(waitedFor)) {
-                waitedFor = now;
-                pause = time.after(reboots ? rebootTime : PAUSE_AFTER);
+            boolean inProgress = agent.isPresent() && member.state() == RolloutMemberState.RUNNING;
+            boolean rebooting = isRebooting(rollout, member);
+            List<Object> state = List.of(rollout.id(), member.id(), member.state());
+            if (inProgress || !state.equals(awaitedState)) {
+                awaitedState = state;
+                deadline = time.after(rebooting ? rebootTimeout : STALL_TIMEOUT);
             }
-            if (!pause.isExpired()) {
-                return seen;
+            if (!deadline.isExpired()) {
+                return rollout;
             }
-            String why = agent.map(there -> "on " + there.host() + " (version " + there.agentVersion()
-                            + ") has not begun for " + PAUSE_AFTER.toMinutes() + " min"
+            String reason = agent.map(there -> "on " + there.host() + " (version " + there.agentVersion()
+                            + ") has not begun for " + STALL_TIMEOUT.toMinutes() + " min"
                             + (member.message().isEmpty()
                                     ? "; see there: journalctl -u etcd-agent"
                                     : ": " + member.message()))
                     .orElse(
-                            reboots
-                                    ? "has been away for " + rebootTime.toSeconds()
+                            rebooting
+                                    ? "has been away for " + rebootTimeout.toSeconds()
                                             + " s to reboot its host; look at the console of that host"
                                     : "is not running; start it there: systemctl start etcd-agent");
-            return seen.paused(
+            return rollout.pause(
                     "the agents, because a member's turn was missed",
-                    "it is the turn of " + Rollout.label(member) + ", but its agent " + why,
+                    "it is the turn of " + Rollout.label(member) + ", but its agent " + reason,
                     time.timestamp());
         }
 
         /** Whether the member's host is rebooting or about to reboot. */
-        private static boolean reboots(Rollout seen, RolloutMemberView member) {
+        private static boolean isRebooting(Rollout rollout, RolloutMemberView member) {
             Phase phase = member.phase();
-            return OperationRequest.isRebootHook(seen.view().hook())
+            return OperationRequest.isRebootHook(rollout.view().hook())
                     && phase != null
                     && OperationKind.RESTART.mayHaveStoppedEtcd(phase);
         }
     }
 
     /** Begins the turn of this node's member. Returns false if it cannot begin yet; the rollout then says why. */
-    private boolean beginTurn(Rollout seen, RolloutMemberView own) throws CoordinationException {
-        Optional<String> newEnough = newEnough(seen);
-        if (newEnough.isPresent()) {
-            report(seen, own, RolloutMemberState.SKIPPED, newEnough.get());
+    private boolean startStep(Rollout rollout, RolloutMemberView localMember) throws CoordinationException {
+        Optional<String> skipReason = versionSkipReason(rollout);
+        if (skipReason.isPresent()) {
+            report(rollout, localMember, RolloutMemberState.SKIPPED, skipReason.get());
             return true;
         }
-        Optional<ZonedDateTime> opens = seen.closedUntil(time.now());
-        if (opens.isPresent()) {
-            String words = "waiting for the maintenance window, which opens at " + OPENING.format(opens.get());
-            report(seen, own, RolloutMemberState.PENDING, words);
+        Optional<ZonedDateTime> nextOpening = rollout.nextOpening(time.now());
+        if (nextOpening.isPresent()) {
+            String message =
+                    "waiting for the maintenance window, which opens at " + OPENING_FORMAT.format(nextOpening.get());
+            report(rollout, localMember, RolloutMemberState.PENDING, message);
             return false;
         }
-        Optional<String> run = run();
-        Optional<String> obstacle = obstacle();
-        if (obstacle.isEmpty()) {
+        Optional<String> invocationId = invocationId();
+        Optional<String> blocker = blocker();
+        if (blocker.isEmpty()) {
             // Another disruption, for instance the reboot of another host, would close a gate, and the refused restart
             // would count as failed.
-            obstacle = deps.record().read().map(other -> other.disruption().describe());
+            blocker = deps.record().read().map(other -> other.disruption().describe());
         }
-        if (obstacle.isPresent() || run.isEmpty()) {
+        if (blocker.isPresent() || invocationId.isEmpty()) {
             // Without the run of etcd nobody could tell later whether the member was restarted.
-            String why = obstacle.orElseGet(() -> "it is not known which run of etcd to stop; see there: "
+            String reason = blocker.orElseGet(() -> "it is not known which run of etcd to stop; see there: "
                     + deps.unit().manualCommands().status());
-            report(seen, own, RolloutMemberState.PENDING, "it is its turn, but its agent cannot begin yet: " + why);
+            report(
+                    rollout,
+                    localMember,
+                    RolloutMemberState.PENDING,
+                    "it is its turn, but its agent cannot begin yet: " + reason);
             return false;
         }
         // Reset before the turn is written, so that the previous operation is not mistaken for the one of this turn.
         operation = Optional.empty();
-        RolloutMemberView begun =
-                Rollout.become(own, RolloutMemberState.RUNNING, "it is its turn", List.of(), time.timestamp());
+        RolloutMemberView started =
+                Rollout.become(localMember, RolloutMemberState.RUNNING, "it is its turn", List.of(), time.timestamp());
         // Only one agent succeeds, because the write of the second is based on an old state.
-        Optional<Rollout> ours = store.write(seen.with(begun, run.get()));
-        if (ours.isPresent()) {
-            submitOperation(ours.get(), begun);
+        Optional<Rollout> updated = store.write(rollout.with(started, invocationId.get()));
+        if (updated.isPresent()) {
+            submitOperation(updated.get(), started);
         }
         return true;
     }
 
-    private void submitOperation(Rollout seen, RolloutMemberView own) throws CoordinationException {
+    private void submitOperation(Rollout rollout, RolloutMemberView localMember) throws CoordinationException {
         OperationRequest request = OperationRequest.of(
-                        seen.view().kind() == RolloutKind.RESTART ? OperationKind.RESTART : OperationKind.DEFRAGMENT)
-                .withReason(seen.view().reason())
-                .withSettleSeconds(seen.view().settleMillis() / 1000.0)
-                .withHook(seen.view().hook());
-        String requestedBy = "rollout " + seen.id() + " by " + seen.view().requestedBy();
+                        rollout.view().kind() == RolloutKind.RESTART ? OperationKind.RESTART : OperationKind.DEFRAGMENT)
+                .withReason(rollout.view().reason())
+                .withSettleSeconds(rollout.view().settleMillis() / 1000.0)
+                .withHook(rollout.view().hook());
+        String requestedBy = "rollout " + rollout.id() + " by " + rollout.view().requestedBy();
         try {
-            OperationView view = operations.submit(request, requestedBy, patience, Optional.empty());
+            OperationView view = operations.submit(request, requestedBy, gateTimeout, Optional.empty());
             operation = Optional.of(view.id());
-            cancelled = false;
-            operations.events(view.id()).subscribe(event -> news.run());
+            canceled = false;
+            operations.events(view.id()).subscribe(event -> wakeUp.run());
         } catch (RequestRefusedException e) {
             if (e.reason() == RequestRefusedException.Reason.UNSUPPORTED) {
-                report(seen, own, RolloutMemberState.FAILED, e.words());
+                report(rollout, localMember, RolloutMemberState.FAILED, e.words());
             } else {
                 // The next look tries again.
-                report(seen, own, RolloutMemberState.RUNNING, "its agent cannot begin yet: " + e.words());
+                report(rollout, localMember, RolloutMemberState.RUNNING, "its agent cannot begin yet: " + e.words());
             }
         }
     }
 
-    private void continueTurn(Rollout seen, RolloutMemberView own) throws CoordinationException {
-        Optional<OperationView> ours = operation.flatMap(this::view);
-        if (ours.isPresent()) {
-            cancelUnlessRunning(seen, ours.get());
-            follow(seen, own, ours.get());
+    private void continueStep(Rollout rollout, RolloutMemberView localMember) throws CoordinationException {
+        Optional<OperationView> operationView = operation.flatMap(this::findOperation);
+        if (operationView.isPresent()) {
+            cancelIfSuspended(rollout, operationView.get());
+            reportOperation(rollout, localMember, operationView.get());
             return;
         }
-        Optional<String> obstacle = obstacle();
-        if (obstacle.isPresent()) {
-            awaitPendingWork(seen, own, obstacle.get());
+        Optional<String> blocker = blocker();
+        if (blocker.isPresent()) {
+            awaitPendingWork(rollout, localMember, blocker.get());
         } else {
-            finishBy = Optional.empty();
-            settleInterruptedTurn(seen, own);
+            pendingWorkDeadline = Optional.empty();
+            resolveInterruptedStep(rollout, localMember);
         }
     }
 
-    private Optional<OperationView> view(String id) {
+    private Optional<OperationView> findOperation(String id) {
         try {
             return Optional.of(operations.events(id).view());
         } catch (RequestRefusedException e) {
@@ -312,60 +320,70 @@ final class RolloutWorker {
     /**
      * If the rollout was paused, or its window has closed, cancels the operation unless it may have stopped something.
      */
-    private void cancelUnlessRunning(Rollout seen, OperationView ours) {
-        boolean mayStop = seen.running() && seen.closedUntil(time.now()).isEmpty();
-        if (mayStop || cancelled || ours.state() != OperationState.RUNNING) {
+    private void cancelIfSuspended(Rollout rollout, OperationView operationView) {
+        boolean mayStop = rollout.isRunning() && rollout.nextOpening(time.now()).isEmpty();
+        if (mayStop || canceled || operationView.state() != OperationState.RUNNING) {
             return;
         }
         try {
-            operations.cancel(ours.id());
-            cancelled = true;
+            operations.cancel(operationView.id());
+            canceled = true;
             log.info(
                     "rollout {} {}: operation {} is cancelled before it stopped anything",
-                    seen.id(),
-                    seen.running() ? "is outside of its window" : seen.standing(),
-                    ours.id());
+                    rollout.id(),
+                    rollout.isRunning() ? "is outside of its window" : rollout.describeState(),
+                    operationView.id());
         } catch (RequestRefusedException e) {
             log.debug("followed to its end: {}", e.words());
         }
     }
 
-    private void follow(Rollout seen, RolloutMemberView own, OperationView ours) throws CoordinationException {
-        if (ours.state() == OperationState.CANCELED && cancelled) {
-            String when = seen.running() ? "interrupted" : seen.view().state().wireName();
-            report(seen, own, RolloutMemberState.PENDING, "had not been stopped yet when the rollout was " + when);
+    private void reportOperation(Rollout rollout, RolloutMemberView localMember, OperationView operationView)
+            throws CoordinationException {
+        if (operationView.state() == OperationState.CANCELED && canceled) {
+            String when =
+                    rollout.isRunning() ? "interrupted" : rollout.view().state().wireName();
+            report(
+                    rollout,
+                    localMember,
+                    RolloutMemberState.PENDING,
+                    "had not been stopped yet when the rollout was " + when);
             return;
         }
-        RolloutMemberState state = switch (ours.state()) {
+        RolloutMemberState state = switch (operationView.state()) {
             case RUNNING -> RolloutMemberState.RUNNING;
             // An operation that never left the queue had nothing to do.
-            case SUCCEEDED -> ours.phase() == Phase.QUEUE ? RolloutMemberState.SKIPPED : RolloutMemberState.SUCCEEDED;
+            case SUCCEEDED ->
+                operationView.phase() == Phase.QUEUE ? RolloutMemberState.SKIPPED : RolloutMemberState.SUCCEEDED;
             case REFUSED, CANCELED, FAILED -> RolloutMemberState.FAILED;
         };
         // etcd's log helps to explain a failure, but only if the operation touched etcd.
-        boolean touched = ours.kind().mayHaveTouchedEtcd(ours.phase());
-        List<String> lines = state == RolloutMemberState.FAILED && touched ? newestLines() : List.of();
-        report(seen, Rollout.become(own, state, ours, lines, time.timestamp()));
+        boolean touched = operationView.kind().mayHaveTouchedEtcd(operationView.phase());
+        List<String> logLines = state == RolloutMemberState.FAILED && touched ? readLogTail() : List.of();
+        report(rollout, Rollout.become(localMember, state, operationView, logLines, time.timestamp()));
     }
 
     /**
      * Waits until this agent has finished what its earlier process left. If that takes too long, the member counts as
      * failed.
      */
-    private void awaitPendingWork(Rollout seen, RolloutMemberView own, String obstacle) throws CoordinationException {
-        Duration allowed = deps.verifyTimeout()
-                .plusMillis(seen.view().settleMillis())
-                .plus(seen.view().hook() == null ? Duration.ZERO : deps.stepTimeout());
-        Deadline deadline = finishBy.orElseGet(() -> time.after(allowed));
-        finishBy = Optional.of(deadline);
-        String words = "its agent was restarted meanwhile, and has something to finish first: " + obstacle;
+    private void awaitPendingWork(Rollout rollout, RolloutMemberView localMember, String blocker)
+            throws CoordinationException {
+        Duration timeout = deps.verifyTimeout()
+                .plusMillis(rollout.view().settleMillis())
+                .plus(rollout.view().hook() == null ? Duration.ZERO : deps.stepTimeout());
+        Deadline deadline = pendingWorkDeadline.orElseGet(() -> time.after(timeout));
+        pendingWorkDeadline = Optional.of(deadline);
+        String message = "its agent was restarted meanwhile, and has something to finish first: " + blocker;
         if (!deadline.isExpired()) {
-            report(seen, own, RolloutMemberState.RUNNING, words);
+            report(rollout, localMember, RolloutMemberState.RUNNING, message);
             return;
         }
-        finishBy = Optional.empty();
-        words += " (for " + allowed.toSeconds() + " s now)";
-        report(seen, Rollout.become(own, RolloutMemberState.FAILED, words, newestLines(), time.timestamp()));
+        pendingWorkDeadline = Optional.empty();
+        message += " (for " + timeout.toSeconds() + " s now)";
+        report(
+                rollout,
+                Rollout.become(localMember, RolloutMemberState.FAILED, message, readLogTail(), time.timestamp()));
     }
 
     /**
@@ -373,43 +391,52 @@ final class RolloutWorker {
      * whether the member was restarted. A new run of etcd alone proves nothing, because somebody else may have
      * restarted it without any gates.
      */
-    private void settleInterruptedTurn(Rollout seen, RolloutMemberView own) throws CoordinationException {
-        Optional<String> before = Optional.ofNullable(seen.run());
+    private void resolveInterruptedStep(Rollout rollout, RolloutMemberView localMember) throws CoordinationException {
+        Optional<String> previousInvocationId = Optional.ofNullable(rollout.invocationId());
         Optional<LastOperation> restart = deps.journal()
                 .lastOperation()
-                .filter(last -> seen.view().kind() == RolloutKind.RESTART
+                .filter(last -> rollout.view().kind() == RolloutKind.RESTART
                         && last.kind() == OperationKind.RESTART
-                        && last.hasStopped(before));
-        String step = seen.view().hook();
+                        && last.hasStopped(previousInvocationId));
+        String hook = rollout.view().hook();
         // Without a journal it is unknown whether the step ran. It is not repeated, because a host that loses its
         // journal at each boot would reboot forever.
-        boolean stepMayHaveRun = step != null && (restart.isPresent() || !run().equals(before));
+        boolean hookMayHaveRun =
+                hook != null && (restart.isPresent() || !invocationId().equals(previousInvocationId));
         boolean succeeded =
                 restart.filter(last -> last.state() == OperationState.SUCCEEDED).isPresent();
-        if (stepMayHaveRun && !succeeded) {
+        if (hookMayHaveRun && !succeeded) {
             report(
-                    seen,
-                    own,
+                    rollout,
+                    localMember,
                     RolloutMemberState.FAILED,
-                    Rollout.label(own)
-                            + " was restarted, and so was its agent, so the result of the step " + step
+                    Rollout.label(localMember)
+                            + " was restarted, and so was its agent, so the result of the step " + hook
                             + " is not known; see: etcd-agentctl operations; journalctl -u 'etcd-agent-hook@*'");
-        } else if (restart.isPresent() && failedVerification()) {
+        } else if (restart.isPresent() && hasFailedVerification()) {
             report(
-                    seen,
-                    own,
+                    rollout,
+                    localMember,
                     RolloutMemberState.FAILED,
-                    Rollout.label(own)
+                    Rollout.label(localMember)
                             + " was restarted, but failed its verification; on its host, run: etcd-agentctl diagnose");
         } else if (restart.isPresent()) {
-            report(seen, own, RolloutMemberState.SUCCEEDED, Rollout.label(own) + " restarted and verified");
+            report(
+                    rollout,
+                    localMember,
+                    RolloutMemberState.SUCCEEDED,
+                    Rollout.label(localMember) + " restarted and verified");
         } else {
             // The member gets another turn, and the gates are checked again.
-            report(seen, own, RolloutMemberState.PENDING, "its turn was interrupted before its result was known");
+            report(
+                    rollout,
+                    localMember,
+                    RolloutMemberState.PENDING,
+                    "its turn was interrupted before its result was known");
         }
     }
 
-    private boolean failedVerification() {
+    private boolean hasFailedVerification() {
         try {
             return deps.journal()
                     .read()
@@ -421,18 +448,19 @@ final class RolloutWorker {
     }
 
     /** Why this agent cannot accept an operation now. */
-    private Optional<String> obstacle() {
-        Optional<OperationView> busy = operations.current();
-        if (busy.isPresent()) {
-            return busy.map(at -> "operation " + at.id() + " (" + at.kind().wireName() + ") is running there");
+    private Optional<String> blocker() {
+        Optional<OperationView> current = operations.current();
+        if (current.isPresent()) {
+            return current.map(at -> "operation " + at.id() + " (" + at.kind().wireName() + ") is running there");
         }
-        return Optional.of(operations.pendingWork().words()).filter(words -> !words.isEmpty());
+        return Optional.of(operations.pendingWork().words()).filter(message -> !message.isEmpty());
     }
 
-    private Optional<String> newEnough(Rollout seen) {
-        Optional<EtcdVersion> wanted =
-                Optional.ofNullable(seen.view().ifVersionOlderThan()).flatMap(EtcdVersion::parse);
-        return wanted.flatMap(version -> runningVersion().flatMap(runs -> RolloutPlanner.newEnough(runs, version)));
+    private Optional<String> versionSkipReason(Rollout rollout) {
+        Optional<EtcdVersion> threshold =
+                Optional.ofNullable(rollout.view().ifVersionOlderThan()).flatMap(EtcdVersion::parse);
+        return threshold.flatMap(
+                version -> runningVersion().flatMap(current -> RolloutPlanner.versionSkipReason(current, version)));
     }
 
     /** The version of etcd that this node's member runs; empty if it does not answer. */
@@ -444,7 +472,7 @@ final class RolloutWorker {
         }
     }
 
-    private Optional<String> run() {
+    private Optional<String> invocationId() {
         try {
             return deps.unit().state().invocationId();
         } catch (UnitException e) {
@@ -452,24 +480,24 @@ final class RolloutWorker {
         }
     }
 
-    private List<String> newestLines() {
+    private List<String> readLogTail() {
         try {
-            return new EtcdLog(deps.unit().logTail(LOG_LINES), List.of()).tail();
+            return new EtcdLog(deps.unit().logTail(MAX_LOG_LINES), List.of()).tail();
         } catch (UnitException e) {
             return List.of();
         }
     }
 
-    private void report(Rollout seen, RolloutMemberView own, RolloutMemberState state, String words)
+    private void report(Rollout rollout, RolloutMemberView localMember, RolloutMemberState state, String message)
             throws CoordinationException {
-        report(seen, Rollout.become(own, state, words, List.of(), time.timestamp()));
+        report(rollout, Rollout.become(localMember, state, message, List.of(), time.timestamp()));
     }
 
     /** Writes the state of this node's member. The next look shows whether that succeeded. */
-    private void report(Rollout seen, RolloutMemberView own) throws CoordinationException {
-        Rollout next = seen.with(own);
-        if (!next.equals(seen)) {
-            store.write(next);
+    private void report(Rollout rollout, RolloutMemberView localMember) throws CoordinationException {
+        Rollout updated = rollout.with(localMember);
+        if (!updated.equals(rollout)) {
+            store.write(updated);
         }
     }
 }

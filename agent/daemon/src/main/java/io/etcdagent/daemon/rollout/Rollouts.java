@@ -35,19 +35,19 @@ public final class Rollouts implements AutoCloseable {
      * How long a member waits for a closed gate when its turn has come. A gate may stay closed for a moment after
      * another member has come back, and the rollout must not fail because of that.
      */
-    public static final Duration PATIENCE = Duration.ofSeconds(60);
+    public static final Duration DEFAULT_GATE_TIMEOUT = Duration.ofSeconds(60);
 
     private static final Logger log = LoggerFactory.getLogger(Rollouts.class);
-    private static final Duration LOOK_AGAIN = Duration.ofSeconds(5);
+    private static final Duration POLL_INTERVAL = Duration.ofSeconds(5);
 
     /**
      * The pause between looks of an agent that has just started. It will know its member in a moment, and cannot read
      * anything from etcd before.
      */
-    private static final Duration LOOK_FOR_MEMBER = Duration.ofMillis(300);
+    private static final Duration STARTUP_POLL_INTERVAL = Duration.ofMillis(300);
 
     /** How often to try a change. It fails if an agent writes the progress of its member at the same time. */
-    private static final int ATTEMPTS = 10;
+    private static final int MAX_WRITE_ATTEMPTS = 10;
 
     private final RolloutStore store;
     private final RolloutPlanner planner;
@@ -56,39 +56,39 @@ public final class Rollouts implements AutoCloseable {
     private final RolloutWorker worker;
 
     /** Used by the loop's thread. */
-    private final EndedRollouts ended;
+    private final EndedRollouts endedRollouts;
 
     private final Supplier<Optional<LocalNode>> node;
     private final Time time;
     private final Loop loop;
-    private final Followers followers = new Followers();
+    private final Subscribers subscribers = new Subscribers();
 
     /** Used by the loop's thread. */
     private String told = "";
 
-    private volatile Optional<String> notUnderstood = Optional.empty();
-    private volatile String trouble = "the rollout has not been read yet";
+    private volatile Optional<String> formatError = Optional.empty();
+    private volatile String lastError = "the rollout has not been read yet";
 
     /**
      * Does nothing before {@link #start}.
      *
-     * @param patience how long a member waits for a closed gate when its turn has come
+     * @param gateTimeout how long a member waits for a closed gate when its turn has come
      */
     public Rollouts(
             RolloutStore store,
             AgentRegistry registry,
             Operations operations,
             Dependencies deps,
-            EndedRollouts ended,
-            Duration patience) {
-        this.ended = ended;
+            EndedRollouts endedRollouts,
+            Duration gateTimeout) {
+        this.endedRollouts = endedRollouts;
         this.store = store;
         this.node = deps.node();
         this.time = deps.time();
-        this.loop = new Loop("rollout", this::look, time);
+        this.loop = new Loop("rollout", this::poll, time);
         this.planner = new RolloutPlanner(store, registry, deps);
-        this.worker = new RolloutWorker(store, registry, operations, deps, patience, loop::wake);
-        store.listen(loop::wake);
+        this.worker = new RolloutWorker(store, registry, operations, deps, gateTimeout, loop::wake);
+        store.addListener(loop::wake);
     }
 
     public void start() {
@@ -101,40 +101,45 @@ public final class Rollouts implements AutoCloseable {
      *
      * @param key identifies repeated requests, if there is one
      */
-    public RolloutView declare(RolloutRequest request, String requestedBy, Optional<IdempotencyKey> key)
+    public RolloutView submit(RolloutRequest request, String requestedBy, Optional<IdempotencyKey> key)
             throws RequestRefusedException {
         LocalNode local = node.get()
                 .orElseThrow(() ->
                         new RequestRefusedException(Reason.NOT_READY, "this agent does not know its own member yet"));
         return request.dryRun()
-                ? planner.rehearse(local, request, requestedBy)
-                : changed(planner.declare(local, request, requestedBy, key));
+                ? planner.dryRun(local, request, requestedBy)
+                : onChanged(planner.start(local, request, requestedBy, key));
     }
 
     /**
      * Pauses, resumes or aborts the current rollout. It stays as it is if it has that state already.
      *
-     * @param meant the ID of the expected rollout, if the caller named one
+     * @param expectedId the ID of the expected rollout, if the caller named one
      * @param pausedSince the time of the expected pause, if the caller named one
-     * @param by who requested it
+     * @param requestedBy who requested it
      */
     public RolloutView change(
-            Optional<String> meant, Optional<String> pausedSince, RolloutState wanted, String by, String reason)
+            Optional<String> expectedId,
+            Optional<String> pausedSince,
+            RolloutState target,
+            String requestedBy,
+            String reason)
             throws RequestRefusedException {
-        String who = node.get().map(local -> local.qualifyRequester(by)).orElse(by);
-        Optional<String> id = meant;
+        String requester =
+                node.get().map(local -> local.qualifyRequester(requestedBy)).orElse(requestedBy);
+        Optional<String> id = expectedId;
         try {
-            for (int attempt = 0; attempt < ATTEMPTS; attempt++) {
-                Rollout seen = current(id);
+            for (int attempt = 0; attempt < MAX_WRITE_ATTEMPTS; attempt++) {
+                Rollout rollout = current(id);
                 if (pausedSince.isPresent()) {
-                    seen.requirePause(pausedSince.get());
+                    rollout.requirePausedSince(pausedSince.get());
                 }
-                Rollout next = seen.changed(wanted, who, reason, time.timestamp());
-                Optional<Rollout> made = next.equals(seen) ? Optional.of(seen) : store.write(next);
-                if (made.isPresent()) {
-                    return changed(made.get());
+                Rollout updated = rollout.transitionTo(target, requester, reason, time.timestamp());
+                Optional<Rollout> written = updated.equals(rollout) ? Optional.of(rollout) : store.write(updated);
+                if (written.isPresent()) {
+                    return onChanged(written.get());
                 }
-                id = Optional.of(seen.id());
+                id = Optional.of(rollout.id());
             }
         } catch (CoordinationException e) {
             throw new RequestRefusedException(Reason.NOT_READY, e.getMessage());
@@ -144,7 +149,7 @@ public final class Rollouts implements AutoCloseable {
     }
 
     /** Aborts this cluster's rollout if it is running or paused, and returns its ID. */
-    public Optional<String> abortActive(String by, String reason) throws RequestRefusedException {
+    public Optional<String> abortActive(String requestedBy, String reason) throws RequestRefusedException {
         Optional<String> id;
         try {
             id = read().filter(Rollouts::isActive).map(RolloutView::id);
@@ -152,7 +157,7 @@ public final class Rollouts implements AutoCloseable {
             throw new RequestRefusedException(Reason.NOT_READY, e.getMessage());
         }
         if (id.isPresent()) {
-            change(id, Optional.empty(), RolloutState.ABORTED, by, reason);
+            change(id, Optional.empty(), RolloutState.ABORTED, requestedBy, reason);
         }
         return id;
     }
@@ -161,33 +166,34 @@ public final class Rollouts implements AutoCloseable {
         return rollout.state() == RolloutState.RUNNING || rollout.state() == RolloutState.PAUSED;
     }
 
-    private Rollout current(Optional<String> meant) throws RequestRefusedException, CoordinationException {
-        Rollout seen = store.current()
+    private Rollout current(Optional<String> expectedId) throws RequestRefusedException, CoordinationException {
+        Rollout rollout = store.current()
                 .orElseThrow(
                         () -> new RequestRefusedException(Reason.NOT_FOUND, "this cluster has never had a rollout"));
-        if (meant.isPresent() && !meant.get().equals(seen.id())) {
+        if (expectedId.isPresent() && !expectedId.get().equals(rollout.id())) {
             throw new RequestRefusedException(
                     Reason.CONFLICT,
-                    "rollout " + meant.get() + " is not the current one, which is " + seen.id()
+                    "rollout " + expectedId.get() + " is not the current one, which is " + rollout.id()
                             + "; see: etcd-agentctl rollout",
-                    ConflictView.of(seen.view()));
+                    ConflictView.of(rollout.view()));
         }
         Optional<LocalNode> local = node.get();
-        if (local.isPresent() && !seen.isOf(local.get().cluster())) {
+        if (local.isPresent() && !rollout.belongsTo(local.get().cluster())) {
             throw new RequestRefusedException(
-                    Reason.NOT_FOUND, seen.foreign(local.get().cluster()));
+                    Reason.NOT_FOUND,
+                    rollout.describeClusterMismatch(local.get().cluster()));
         }
-        return seen;
+        return rollout;
     }
 
-    private RolloutView changed(Rollout rollout) {
+    private RolloutView onChanged(Rollout rollout) {
         loop.wake();
         return rollout.view(store.leader());
     }
 
     /** The newest rollout as it was last seen; empty if what is in etcd cannot be understood. */
     public Optional<RolloutView> latest() {
-        return followers.latest().filter(seen -> notUnderstood.isEmpty());
+        return subscribers.latest().filter(rollout -> formatError.isEmpty());
     }
 
     /** The rollout that is running or paused, as it was last seen. */
@@ -196,13 +202,13 @@ public final class Rollouts implements AutoCloseable {
     }
 
     /** Why this agent cannot understand the newest rollout, and so ignores it; empty if it can. */
-    public Optional<String> notUnderstood() {
-        return notUnderstood;
+    public Optional<String> formatError() {
+        return formatError;
     }
 
     /** Why the last look could not read the rollout; empty if it could. */
-    public String trouble() {
-        return trouble;
+    public String lastError() {
+        return lastError;
     }
 
     /** The last rollouts, newest first, read now. */
@@ -213,9 +219,10 @@ public final class Rollouts implements AutoCloseable {
 
     /** The newest rollout of this cluster, read now. */
     public Optional<RolloutView> read() throws CoordinationException {
-        Optional<LocalNode> here = node.get();
+        Optional<LocalNode> local = node.get();
         return store.current()
-                .filter(rollout -> here.isEmpty() || rollout.isOf(here.get().cluster()))
+                .filter(rollout ->
+                        local.isEmpty() || rollout.belongsTo(local.get().cluster()))
                 .map(rollout -> rollout.view(store.leader()));
     }
 
@@ -223,7 +230,7 @@ public final class Rollouts implements AutoCloseable {
      * The time since the last look began. If it exceeds the duration of a look and the pause after it, the thread is
      * stuck.
      */
-    public Duration silence() {
+    public Duration timeSinceProgress() {
         return loop.timeSinceProgress();
     }
 
@@ -232,12 +239,12 @@ public final class Rollouts implements AutoCloseable {
      *
      * @return removes the listener
      */
-    public Runnable follow(Consumer<RolloutView> listener) {
-        return followers.add(listener);
+    public Runnable subscribe(Consumer<RolloutView> listener) {
+        return subscribers.add(listener);
     }
 
     /** Keeps the newest state of a rollout, and reports each state once to every follower. */
-    static final class Followers {
+    static final class Subscribers {
 
         private final List<Consumer<RolloutView>> listeners = new CopyOnWriteArrayList<>();
 
@@ -249,14 +256,14 @@ public final class Rollouts implements AutoCloseable {
         }
 
         /** A rollout that somebody has deleted is no longer shown. */
-        synchronized void forget() {
+        synchronized void clear() {
             latest = Optional.empty();
         }
 
-        synchronized void tell(RolloutView seen) {
-            if (!latest.equals(Optional.of(seen))) {
-                latest = Optional.of(seen);
-                listeners.forEach(listener -> listener.accept(seen));
+        synchronized void publish(RolloutView rollout) {
+            if (!latest.equals(Optional.of(rollout))) {
+                latest = Optional.of(rollout);
+                listeners.forEach(listener -> listener.accept(rollout));
             }
         }
 
@@ -267,57 +274,58 @@ public final class Rollouts implements AutoCloseable {
         }
     }
 
-    private Duration look() {
+    private Duration poll() {
         Optional<LocalNode> local = node.get();
         try {
-            Optional<Rollout> seen = store.currentKnown();
+            Optional<Rollout> rollout = store.currentCached();
             // The cached rollout is good enough to see that there is nothing to do.
-            if (seen.filter(known -> !known.view().isIdle()).isPresent()) {
-                seen = store.current();
+            if (rollout.filter(cached -> !cached.view().isIdle()).isPresent()) {
+                rollout = store.current();
             }
-            lookAt(seen, local);
-            trouble = "";
-            notUnderstood = Optional.empty();
+            process(rollout, local);
+            lastError = "";
+            formatError = Optional.empty();
         } catch (CoordinationException e) {
-            if (!e.getMessage().equals(trouble)) {
+            if (!e.getMessage().equals(lastError)) {
                 log.info("{}", e.getMessage());
             }
-            trouble = e.getMessage();
-            notUnderstood = e instanceof CoordinationException.UnsupportedFormatException
-                    ? Optional.of(trouble)
+            lastError = e.getMessage();
+            formatError = e instanceof CoordinationException.UnsupportedFormatException
+                    ? Optional.of(lastError)
                     : Optional.empty();
         } catch (RuntimeException e) {
-            trouble = "the rollout cannot be continued because of an internal error: " + e;
+            lastError = "the rollout cannot be continued because of an internal error: " + e;
             throw e;
         }
-        return local.isPresent() ? LOOK_AGAIN : LOOK_FOR_MEMBER;
+        return local.isPresent() ? POLL_INTERVAL : STARTUP_POLL_INTERVAL;
     }
 
     /** Acts on what was read in this look, so that a missed event costs only one pause. */
-    private void lookAt(Optional<Rollout> current, Optional<LocalNode> local) throws CoordinationException {
+    private void process(Optional<Rollout> current, Optional<LocalNode> local) throws CoordinationException {
         if (current.isEmpty()) {
-            followers.forget();
+            subscribers.clear();
             return;
         }
-        Rollout seen = current.get();
-        if (local.isPresent() && !seen.isOf(local.get().cluster())) {
-            tell(seen.foreign(local.get().cluster()));
+        Rollout rollout = current.get();
+        if (local.isPresent() && !rollout.belongsTo(local.get().cluster())) {
+            tell(rollout.describeClusterMismatch(local.get().cluster()));
             return;
         }
-        if (!seen.active()) {
-            ended.add(seen.id());
-        } else if (ended.contains(seen.id())) {
-            store.write(seen.ended(
+        if (!rollout.isActive()) {
+            endedRollouts.add(rollout.id());
+        } else if (endedRollouts.contains(rollout.id())) {
+            store.write(rollout.end(
                     RolloutState.ABORTED,
                     "it had already ended, and came back with a restored snapshot",
                     time.timestamp()));
             return;
         }
-        Optional<MemberId> leader = seen.view().isIdle() ? Optional.empty() : store.leader();
-        tell("rollout " + seen.id() + " " + seen.standing() + ": " + seen.view().message());
-        followers.tell(seen.view(leader));
+        Optional<MemberId> leader = rollout.view().isIdle() ? Optional.empty() : store.leader();
+        tell("rollout " + rollout.id() + " " + rollout.describeState() + ": "
+                + rollout.view().message());
+        subscribers.publish(rollout.view(leader));
         if (local.isPresent()) {
-            worker.step(seen, local.get().member(), leader);
+            worker.step(rollout, local.get().member(), leader);
         }
     }
 

@@ -6,7 +6,7 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.backup.BackupFiles.Backup;
-import io.etcdagent.daemon.backup.BackupFiles.Keep;
+import io.etcdagent.daemon.backup.BackupFiles.Retention;
 import io.etcdagent.daemon.data.SnapshotException;
 import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.etcd.EtcdConnection;
@@ -48,45 +48,47 @@ class BackupFilesTest {
     private BackupFiles files;
 
     /** The revision up to which the member has compacted its history when it is asked for its hash. */
-    private long compacted = -1;
+    private long compactRevision = -1;
 
     /** How often it was asked. */
-    private int hashed;
+    private int hashCalls;
 
     /** The member's database. */
     private byte[] database =
             new StoreWriter().member(MEMBER.hex()).put("a", "1").put("b", "2").write();
 
     /** The member's id. After a rebuild it is another one. */
-    private MemberId id = MEMBER;
+    private MemberId memberId = MEMBER;
 
     @BeforeEach
-    void open() {
+    void setUp() {
         directory = parent.resolve("backups");
         files = new BackupFiles(
-                directory, "host1", new Keep(2, HOUR.multipliedBy(3)), new TestTime(System::nanoTime, () -> now));
-        assertTrue(files.obstacle(1).isEmpty());
+                directory, "host1", new Retention(2, HOUR.multipliedBy(3)), new TestTime(System::nanoTime, () -> now));
+        assertTrue(files.blocker(1).isEmpty());
     }
 
     /** A member that sends its database, and then the checksum. */
-    private EtcdConnection member() {
+    private EtcdConnection fakeMember() {
         return (EtcdConnection) Proxy.newProxyInstance(
                 EtcdConnection.class.getClassLoader(),
                 new Class<?>[] {EtcdConnection.class},
                 (proxy, method, arguments) -> switch (method.getName()) {
                     case "endpoint" -> URI.create("http://127.0.0.1:2379");
                     case "hashKv" -> {
-                        hashed++;
-                        yield new KvHash(4_000_000_001L, compacted, (Long) arguments[0]);
+                        hashCalls++;
+                        yield new KvHash(4_000_000_001L, compactRevision, (Long) arguments[0]);
                     }
                     case "status" ->
-                        new MemberStatus(new ClusterId(1), id, "3.5.9", id, false, 1, 1, 1, 1, 1, List.of());
+                        new MemberStatus(
+                                new ClusterId(1), memberId, "3.5.9", memberId, false, 1, 1, 1, 1, 1, List.of());
                     case "members" ->
-                        new MemberList(new ClusterId(1), List.of(new Member(id, "m1", List.of(), List.of(), false)));
+                        new MemberList(
+                                new ClusterId(1), List.of(new Member(memberId, "m1", List.of(), List.of(), false)));
                     case "snapshot" -> {
-                        SnapshotReceiver to = (SnapshotReceiver) arguments[0];
-                        to.accept(ByteBuffer.wrap(database), 0);
-                        to.accept(
+                        SnapshotReceiver receiver = (SnapshotReceiver) arguments[0];
+                        receiver.accept(ByteBuffer.wrap(database), 0);
+                        receiver.accept(
                                 ByteBuffer.wrap(
                                         MessageDigest.getInstance("SHA-256").digest(database)),
                                 0);
@@ -96,81 +98,82 @@ class BackupFilesTest {
                 });
     }
 
-    private Backup take() throws SnapshotException {
-        return files.take(member(), id, true);
+    private Backup createBackup() throws SnapshotException {
+        return files.create(fakeMember(), memberId, true);
     }
 
-    private long entries() throws IOException {
-        try (Stream<Path> all = Files.list(directory)) {
-            return all.filter(file -> !file.equals(rehearsal())).count();
+    private long countFiles() throws IOException {
+        try (Stream<Path> paths = Files.list(directory)) {
+            return paths.filter(file -> !file.equals(rehearsalFile())).count();
         }
     }
 
-    private Path rehearsal() {
+    private Path rehearsalFile() {
         return directory.resolve("rehearsal");
     }
 
-    private List<String> names() throws IOException {
+    private List<String> backupNames() throws IOException {
         return files.list().stream().map(Backup::name).toList();
     }
 
     @Test
     void aBackupIsNamedByItsTimeAndRevisionAndOnlyItsOwnerMayReadIt() throws Exception {
-        Backup made = take();
+        Backup backup = createBackup();
 
-        assertEquals("etcd-20261201T000000Z-r3.db", made.name());
-        assertEquals("rw-------", PosixFilePermissions.toString(Files.getPosixFilePermissions(made.file())));
+        assertEquals("etcd-20261201T000000Z-r3.db", backup.name());
+        assertEquals("rw-------", PosixFilePermissions.toString(Files.getPosixFilePermissions(backup.file())));
         assertEquals("rwx------", PosixFilePermissions.toString(Files.getPosixFilePermissions(directory)));
-        assertEquals(database.length + 32, Files.size(made.file()));
-        assertEquals(List.of(made), files.list());
-        files.verify(made);
+        assertEquals(database.length + 32, Files.size(backup.file()));
+        assertEquals(List.of(backup), files.list());
+        files.verify(backup);
     }
 
     /** A cluster that is created again from the same settings has the same member IDs. */
     @Test
     void aBackupWithAHigherRevisionThanTheNewOneIsKeptAndReported() throws Exception {
-        Backup real = take();
+        Backup original = createBackup();
         database = new StoreWriter().member(MEMBER.hex()).put("a", "1").write();
-        Backup made = real;
+        Backup backup = original;
         for (int count = 0; count < 4; count++) {
             now = now.plus(HOUR.multipliedBy(10));
-            made = take();
+            backup = createBackup();
         }
 
-        assertTrue(Files.exists(real.file()));
+        assertTrue(Files.exists(original.file()));
         assertEquals(3, files.list().size(), "the others rotate as usual");
-        assertEquals(List.of(real), files.aheadOf(made));
+        assertEquals(List.of(original), files.findHigherRevisions(backup));
     }
 
     /** The checksum matches what the member sent, so only reading the file shows the damage. */
     @Test
     void aDamagedDatabaseMakesNoBackupAndTakesNoneAway() throws Exception {
-        Backup good = take();
+        Backup good = createBackup();
         now = now.plus(HOUR.multipliedBy(10));
-        for (int at = 3 * 4096; at < 3 * 4096 + 16; at++) {
-            database[at] = (byte) ~database[at];
+        for (int offset = 3 * 4096; offset < 3 * 4096 + 16; offset++) {
+            database[offset] = (byte) ~database[offset];
         }
 
-        String refusal = assertThrows(SnapshotException.class, this::take).getMessage();
+        String message =
+                assertThrows(SnapshotException.class, this::createBackup).getMessage();
 
-        assertTrue(refusal.startsWith("the snapshot of http://127.0.0.1:2379 is damaged and is not kept: "), refusal);
+        assertTrue(message.startsWith("the snapshot of http://127.0.0.1:2379 is damaged and is not kept: "), message);
         assertEquals(List.of(good), files.list());
-        files.dropUnfinished();
-        assertEquals(1, entries());
+        files.deleteTempFiles();
+        assertEquals(1, countFiles());
     }
 
     @Test
     void anotherMembersDataIsNoBackup() {
-        String refusal = assertThrows(SnapshotException.class, () -> files.take(member(), new MemberId(8), true))
+        String message = assertThrows(SnapshotException.class, () -> files.create(fakeMember(), new MemberId(8), true))
                 .getMessage();
 
-        assertTrue(refusal.startsWith("member 7 answers at "), refusal);
+        assertTrue(message.startsWith("member 7 answers at "), message);
     }
 
     @Test
     void whatIsNeitherAmongTheNewestNorYoungIsDeleted() throws Exception {
         for (int hour = 0; hour < 8; hour++) {
-            take();
+            createBackup();
             now = now.plus(HOUR);
         }
         assertEquals(
@@ -179,128 +182,129 @@ class BackupFilesTest {
                         "etcd-20261201T060000Z-r3.db",
                         "etcd-20261201T050000Z-r3.db",
                         "etcd-20261201T040000Z-r3.db"),
-                names());
+                backupNames());
 
         now = now.plus(HOUR.multipliedBy(100));
-        take();
-        assertEquals(List.of("etcd-20261205T120000Z-r3.db", "etcd-20261201T070000Z-r3.db"), names());
+        createBackup();
+        assertEquals(List.of("etcd-20261205T120000Z-r3.db", "etcd-20261201T070000Z-r3.db"), backupNames());
     }
 
     @Test
     void nothingIsDeletedWhileWritesAreMissingFromTheCluster() throws Exception {
         for (int day = 0; day < 5; day++) {
-            files.take(member(), MEMBER, false);
+            files.create(fakeMember(), MEMBER, false);
             now = now.plus(HOUR.multipliedBy(24));
         }
 
-        assertEquals(5, names().size());
+        assertEquals(5, backupNames().size());
     }
 
     @Test
     void aBackupFromBeforeARebuildIsNeverDeleted() throws Exception {
-        Backup before = take();
-        id = new MemberId(8);
-        database = new StoreWriter().member(id.hex()).put("a", "1").write();
+        Backup before = createBackup();
+        memberId = new MemberId(8);
+        database = new StoreWriter().member(memberId.hex()).put("a", "1").write();
         for (int day = 0; day < 4; day++) {
             now = now.plus(HOUR.multipliedBy(24));
-            take();
+            createBackup();
         }
 
-        assertEquals(List.of("etcd-20261205T000000Z-r2.db", "etcd-20261204T000000Z-r2.db", before.name()), names());
+        assertEquals(
+                List.of("etcd-20261205T000000Z-r2.db", "etcd-20261204T000000Z-r2.db", before.name()), backupNames());
     }
 
     /** If the clock is set back by a year, the newest backup looks like the oldest. */
     @Test
     void aClockThatJumpsTakesNoNewBackupAway() throws Exception {
-        take();
+        createBackup();
         now = now.plus(HOUR);
-        take();
+        createBackup();
         now = now.minus(HOUR.multipliedBy(24 * 365));
-        Backup newest = take();
+        Backup latest = createBackup();
 
-        assertTrue(names().contains(newest.name()));
-        assertEquals(3, names().size());
+        assertTrue(backupNames().contains(latest.name()));
+        assertEquals(3, backupNames().size());
     }
 
     @Test
     void oneChangedByteIsFoundAndTheFileIsKeptUnderAnotherName() throws Exception {
-        Backup made = take();
-        try (RandomAccessFile file = new RandomAccessFile(made.file().toFile(), "rw")) {
+        Backup backup = createBackup();
+        try (RandomAccessFile file = new RandomAccessFile(backup.file().toFile(), "rw")) {
             file.seek(file.length() - 5000);
             int before = file.read();
             file.seek(file.length() - 5000);
             file.write(before ^ 1);
         }
 
-        String found =
-                assertThrows(SnapshotException.class, () -> files.verify(made)).getMessage();
+        String message = assertThrows(SnapshotException.class, () -> files.verify(backup))
+                .getMessage();
 
-        assertTrue(found.contains(made.name() + ".damaged is damaged: "), found);
-        assertFalse(Files.exists(made.file()));
-        assertEquals(List.of(true), files.list().stream().map(Backup::damaged).toList());
+        assertTrue(message.contains(backup.name() + ".damaged is damaged: "), message);
+        assertFalse(Files.exists(backup.file()));
+        assertEquals(List.of(true), files.list().stream().map(Backup::corrupt).toList());
     }
 
     @Test
     void whatAnAgentThatDiedHasLeftIsDeletedAndNothingElse() throws Exception {
-        Backup made = take();
+        Backup backup = createBackup();
         Files.writeString(directory.resolve("unfinished-host1"), "half");
         Files.writeString(directory.resolve("unfinished-host1.part"), "half");
-        Path ofAnother = Files.writeString(directory.resolve("unfinished-host2.part"), "half");
+        Path otherHostFile = Files.writeString(directory.resolve("unfinished-host2.part"), "half");
 
-        files.dropUnfinished();
+        files.deleteTempFiles();
 
-        assertTrue(Files.exists(made.file()) && Files.exists(ofAnother));
-        assertEquals(2, entries());
+        assertTrue(Files.exists(backup.file()) && Files.exists(otherHostFile));
+        assertEquals(2, countFiles());
     }
 
     @Test
     void onceAWeekARehearsalIsToldWhatToFindInTheNewestBackup() throws Exception {
         now = Instant.now();
-        Backup first = take();
-        String told = Files.readString(rehearsal());
-        assertEquals(first.name() + " 3 4000000001\n", told);
+        Backup first = createBackup();
+        String request = Files.readString(rehearsalFile());
+        assertEquals(first.name() + " 3 4000000001\n", request);
 
         now = now.plus(HOUR.multipliedBy(24 * 6));
-        take();
-        assertEquals(told, Files.readString(rehearsal()));
+        createBackup();
+        assertEquals(request, Files.readString(rehearsalFile()));
 
         now = now.plus(HOUR.multipliedBy(25));
-        Backup next = take();
-        assertEquals(next.name() + " 3 4000000001\n", Files.readString(rehearsal()));
+        Backup next = createBackup();
+        assertEquals(next.name() + " 3 4000000001\n", Files.readString(rehearsalFile()));
     }
 
     /** A member applies no writes while it hashes its keys. */
     @Test
     void aMemberWhoseHashWasOfNoUseIsAskedAgainADayLater() throws Exception {
-        compacted = 2;
-        take();
+        compactRevision = 2;
+        createBackup();
         now = now.plus(HOUR.multipliedBy(23));
-        take();
-        assertEquals(1, hashed);
-        assertEquals("", Files.readString(rehearsal()), "the member has compacted what the backup still has");
+        createBackup();
+        assertEquals(1, hashCalls);
+        assertEquals("", Files.readString(rehearsalFile()), "the member has compacted what the backup still has");
 
-        compacted = -1;
+        compactRevision = -1;
         now = now.plus(HOUR);
-        Backup next = take();
-        assertEquals(next.name() + " 3 4000000001\n", Files.readString(rehearsal()));
+        Backup next = createBackup();
+        assertEquals(next.name() + " 3 4000000001\n", Files.readString(rehearsalFile()));
     }
 
     @Test
     void noBackupFillsTheDisk() throws Exception {
         long free = Files.getFileStore(directory).getUsableSpace();
 
-        String obstacle = files.obstacle(free).orElseThrow();
+        String blocker = files.blocker(free).orElseThrow();
 
-        assertTrue(obstacle.contains("would leave less than a tenth of the disk"), obstacle);
+        assertTrue(blocker.contains("would leave less than a tenth of the disk"), blocker);
     }
 
     @Test
     void aDirectoryThatCannotBeMadeIsToldWithTheRemedy() {
-        BackupFiles nowhere = new BackupFiles(
-                parent.resolve("not/there"), "host1", new Keep(1, HOUR), new TestTime(System::nanoTime));
+        BackupFiles missingParent = new BackupFiles(
+                parent.resolve("not/there"), "host1", new Retention(1, HOUR), new TestTime(System::nanoTime));
 
-        String obstacle = nowhere.obstacle(1).orElseThrow();
+        String blocker = missingParent.blocker(1).orElseThrow();
 
-        assertTrue(obstacle.contains("cannot be used") && obstacle.contains("etcd-agent-adapt"), obstacle);
+        assertTrue(blocker.contains("cannot be used") && blocker.contains("etcd-agent-adapt"), blocker);
     }
 }

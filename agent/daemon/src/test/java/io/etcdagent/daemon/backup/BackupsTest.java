@@ -29,14 +29,14 @@ import org.junit.jupiter.api.Test;
  */
 class BackupsTest {
 
-    private static final OptionalInt NEVER = OptionalInt.empty();
+    private static final OptionalInt INELIGIBLE = OptionalInt.empty();
 
     /** The places of m1, m2 and m3 after a backup that one of them made; 0 if none did. */
-    private static List<OptionalInt> places(SampleCluster cluster, int last) {
-        Optional<String> maker = Optional.of(id(last).hex()).filter(any -> last > 0);
+    private static List<OptionalInt> ranks(SampleCluster cluster, int lastMember) {
+        Optional<String> lastMemberId = Optional.of(id(lastMember).hex()).filter(hex -> lastMember > 0);
         return IntStream.rangeClosed(1, 3)
                 .mapToObj(local ->
-                        Backups.place(cluster.local(Optional.of(id(local))).cluster(), maker))
+                        Backups.rank(cluster.local(Optional.of(id(local))).cluster(), lastMemberId))
                 .toList();
     }
 
@@ -47,17 +47,17 @@ class BackupsTest {
     @Test
     void followersComeBeforeTheLeaderAndTakeTurns() {
         SampleCluster cluster = SampleCluster.of(3);
-        assertEquals(order(2, 0, 1), places(cluster, 0));
-        assertEquals(order(2, 1, 0), places(cluster, 2));
-        assertEquals(order(2, 0, 1), places(cluster, 3));
-        assertEquals(order(2, 0, 1), places(cluster, 1));
+        assertEquals(order(2, 0, 1), ranks(cluster, 0));
+        assertEquals(order(2, 1, 0), ranks(cluster, 2));
+        assertEquals(order(2, 0, 1), ranks(cluster, 3));
+        assertEquals(order(2, 0, 1), ranks(cluster, 1));
     }
 
     @Test
     void aMemberThatWasRolledBackMakesNone() {
         assertEquals(
-                List.of(OptionalInt.of(1), NEVER, OptionalInt.of(0)),
-                places(SampleCluster.of(3).rolledBack(2), 0));
+                List.of(OptionalInt.of(1), INELIGIBLE, OptionalInt.of(0)),
+                ranks(SampleCluster.of(3).rolledBack(2), 0));
     }
 
     @Test
@@ -67,7 +67,7 @@ class BackupsTest {
                 SampleCluster.of(3).readFails(2),
                 SampleCluster.of(3).learner(2));
         for (SampleCluster cluster : clusters) {
-            assertEquals(NEVER, places(cluster, 0).get(1));
+            assertEquals(INELIGIBLE, ranks(cluster, 0).get(1));
         }
     }
 
@@ -75,46 +75,46 @@ class BackupsTest {
     @Test
     void whileBackupsAreVerifiedNoneIsMadeOnRequestAndTheOtherWayRound() throws Exception {
         for (boolean verify : new boolean[] {true, false}) {
-            Backups backups = notStarted();
-            BackupsView begun = backups.begin(new BackupRequest(verify));
-            assertEquals(begun, backups.begin(new BackupRequest(verify)));
+            Backups backups = newBackups();
+            BackupsView view = backups.submit(new BackupRequest(verify));
+            assertEquals(view, backups.submit(new BackupRequest(verify)));
 
-            RequestRefusedException refused =
-                    assertThrows(RequestRefusedException.class, () -> backups.begin(new BackupRequest(!verify)));
+            RequestRefusedException exception =
+                    assertThrows(RequestRefusedException.class, () -> backups.submit(new BackupRequest(!verify)));
 
-            assertEquals(RequestRefusedException.Reason.CONFLICT, refused.reason());
+            assertEquals(RequestRefusedException.Reason.CONFLICT, exception.reason());
             assertEquals(
                     "the agent is " + (verify ? "verifying the backups" : "making a backup") + "; try again after that",
-                    refused.words());
+                    exception.words());
         }
     }
 
-    private static Backups notStarted() {
+    private static Backups newBackups() {
         Time time = new SystemTime();
-        Duration call = Duration.ofSeconds(1);
+        Duration callTimeout = Duration.ofSeconds(1);
         Keys keys = new Keys("/backups");
         Path directory = Path.of("/nowhere");
-        BackupFiles.Keep keep = new BackupFiles.Keep(1, Duration.ZERO);
-        EtcdFailover etcd = new EtcdFailover(List::of, call, time::nanos);
-        SharedState shared = new SharedState(etcd, keys, call, call, time);
+        BackupFiles.Retention retention = new BackupFiles.Retention(1, Duration.ZERO);
+        EtcdFailover etcd = new EtcdFailover(List::of, callTimeout, time::nanos);
+        SharedState cache = new SharedState(etcd, keys, callTimeout, callTimeout, time);
         return new Backups(
-                new Backups.Settings(Optional.empty(), directory, keep),
-                new BackupFiles(directory, "host1", keep, time),
-                new BackupSteps(directory, new TestSteps(), time),
+                new Backups.BackupConfig(Optional.empty(), directory, retention),
+                new BackupFiles(directory, "host1", retention, time),
+                new BackupHooks(directory, new TestSteps(), time),
                 member -> {
                     throw new AssertionError("no member is asked");
                 },
                 () -> SampleCluster.of(1).cluster(),
                 Optional::empty,
                 etcd,
-                shared,
-                new AgentRegistry(shared, keys, call, Optional::empty, time),
+                cache,
+                new AgentRegistry(cache, keys, callTimeout, Optional::empty, time),
                 keys,
                 time);
     }
 
     @Test
     void theOnlyMemberMakesThemAll() {
-        assertEquals(OptionalInt.of(0), Backups.place(SampleCluster.of(1).cluster(), Optional.of(id(1).hex())));
+        assertEquals(OptionalInt.of(0), Backups.rank(SampleCluster.of(1).cluster(), Optional.of(id(1).hex())));
     }
 }

@@ -3,7 +3,7 @@ package io.etcdagent.daemon.config;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import io.etcdagent.daemon.backup.BackupFiles.Keep;
+import io.etcdagent.daemon.backup.BackupFiles.Retention;
 import io.etcdagent.daemon.backup.Backups;
 import io.etcdagent.daemon.checks.Check;
 import io.etcdagent.daemon.coordination.Keys;
@@ -101,10 +101,10 @@ class AgentConfigTest {
                         Duration.ofSeconds(5),
                         Duration.ofSeconds(300),
                         Duration.ofSeconds(600),
-                        new Backups.Settings(
+                        new Backups.BackupConfig(
                                 Optional.empty(),
                                 Path.of("/var/lib/etcd-agent/backups"),
-                                new Keep(4, Duration.ofDays(2))),
+                                new Retention(4, Duration.ofDays(2))),
                         Optional.empty(),
                         Level.INFO,
                         Optional.empty(),
@@ -159,8 +159,10 @@ class AgentConfigTest {
                         Duration.ofSeconds(1),
                         Duration.ofDays(1),
                         Duration.ofSeconds(30),
-                        new Backups.Settings(
-                                Optional.of(Duration.ofHours(6)), Path.of("/b"), new Keep(10, Duration.ofMinutes(90))),
+                        new Backups.BackupConfig(
+                                Optional.of(Duration.ofHours(6)),
+                                Path.of("/b"),
+                                new Retention(10, Duration.ofMinutes(90))),
                         Optional.of(new InetSocketAddress(InetAddress.getLoopbackAddress(), 2391)),
                         Level.WARNING,
                         Optional.of(new TlsListener.Settings(

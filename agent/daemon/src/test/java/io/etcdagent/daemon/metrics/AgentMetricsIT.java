@@ -5,7 +5,7 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.api.Samples;
-import io.etcdagent.daemon.backup.Backups.Watched;
+import io.etcdagent.daemon.backup.Backups.BackupStatus;
 import io.etcdagent.daemon.checks.EtcdMetrics;
 import io.etcdagent.daemon.checks.EtcdMetrics.Histogram;
 import io.etcdagent.daemon.checks.NodeMeasurements;
@@ -71,7 +71,7 @@ class AgentMetricsIT {
         AgentMetrics.writeDisruption(page, disruption("2026-11-01T00:00:10Z"));
         AgentMetrics.writeOperations(page, Optional.of(OperationKind.RESTART), new PendingWork.None());
         AgentMetrics.writeRollout(page, Samples.rollout("r", RolloutState.PAUSED, 1, RolloutMemberState.FAILED));
-        AgentMetrics.writeBackups(page, new Watched(Duration.ofHours(6), Duration.ofHours(1), false));
+        AgentMetrics.writeBackups(page, new BackupStatus(Duration.ofHours(6), Duration.ofHours(1), false));
         AgentMetrics.writeProcessMetrics(page);
         EventCounters counters = new EventCounters(System::nanoTime);
         counters.trackOperation(OperationKind.RESTART).accept(finishedEvent());

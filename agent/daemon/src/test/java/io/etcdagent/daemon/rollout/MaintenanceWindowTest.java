@@ -51,7 +51,7 @@ final class MaintenanceWindowTest {
         assertEquals(
                 expected,
                 MaintenanceWindow.parse(text)
-                        .closedUntil(now)
+                        .nextOpening(now)
                         .map(opens -> opens.toOffsetDateTime().toString())
                         .orElse("open"));
     }
@@ -72,11 +72,11 @@ final class MaintenanceWindowTest {
                 "02:00-05:00 Europe/Nowhere"
             })
     void whatIsNoneIsRefusedWithExamples(String text) {
-        String words = String.valueOf(assertThrows(DateTimeException.class, () -> MaintenanceWindow.parse(text))
+        String message = String.valueOf(assertThrows(DateTimeException.class, () -> MaintenanceWindow.parse(text))
                 .getMessage());
 
-        assertTrue(words.startsWith("'" + text + "' is not a maintenance window ("), words);
-        assertTrue(words.contains("use for example 'Sat 02:00-05:00'"), words);
+        assertTrue(message.startsWith("'" + text + "' is not a maintenance window ("), message);
+        assertTrue(message.contains("use for example 'Sat 02:00-05:00'"), message);
     }
 
     @Test

@@ -18,23 +18,23 @@ final class RolloutPlannerTest {
     /** One of the three voters has been upgraded; m1 leads. */
     private final SampleCluster cluster = SampleCluster.of(3).learner(4).runs(2, "3.5.16");
 
-    private List<RolloutMemberView> plan(@Nullable List<String> chosen, @Nullable String olderThan)
+    private List<RolloutMemberView> plan(@Nullable List<String> members, @Nullable String olderThan)
             throws RequestRefusedException {
         RolloutRequest request = RolloutRequest.defaults()
-                .withMembers(chosen)
+                .withMembers(members)
                 .withIfVersionOlderThan(olderThan)
                 .withDryRun(true);
-        return RolloutPlanner.members(request, cluster.cluster(), Example.NOW);
+        return RolloutPlanner.planMembers(request, cluster.cluster(), RolloutFixture.NOW);
     }
 
     private static List<String> names(List<RolloutMemberView> members) {
         return members.stream().map(RolloutMemberView::name).toList();
     }
 
-    private String rejection(List<String> chosen) {
-        RequestRefusedException rejected = assertThrows(RequestRefusedException.class, () -> plan(chosen, null));
-        assertEquals(RequestRefusedException.Reason.UNSUPPORTED, rejected.reason());
-        return rejected.words();
+    private String refusalMessage(List<String> members) {
+        RequestRefusedException exception = assertThrows(RequestRefusedException.class, () -> plan(members, null));
+        assertEquals(RequestRefusedException.Reason.UNSUPPORTED, exception.reason());
+        return exception.words();
     }
 
     @Test
@@ -60,17 +60,18 @@ final class RolloutPlannerTest {
         assertEquals(
                 "no member is called m9; the members are m1 (8000000000000001), m2 (8000000000000002), m3"
                         + " (8000000000000003), m4 (8000000000000004); nothing was started",
-                rejection(List.of("m9")));
+                refusalMessage(List.of("m9")));
         assertEquals(
                 "m4 (8000000000000004) is a learner, and a rollout is for voters only; nothing was started",
-                rejection(List.of("m4")));
+                refusalMessage(List.of("m4")));
     }
 
     @Test
     void membersOfTheSameNameAreTakenByIdOnly() {
         cluster.voter(5, "m3");
 
-        assertEquals("several members are called m3", rejection(List.of("m3")).split(";", 2)[0]);
+        assertEquals(
+                "several members are called m3", refusalMessage(List.of("m3")).split(";", 2)[0]);
     }
 
     @Test
@@ -89,8 +90,8 @@ final class RolloutPlannerTest {
     void aVersionThatNobodyKnowsIsNotGuessed() {
         cluster.silent(3);
 
-        RequestRefusedException rejected = assertThrows(RequestRefusedException.class, () -> plan(null, "3.5.0"));
+        RequestRefusedException exception = assertThrows(RequestRefusedException.class, () -> plan(null, "3.5.0"));
 
-        assertEquals(RequestRefusedException.Reason.NOT_READY, rejected.reason());
+        assertEquals(RequestRefusedException.Reason.NOT_READY, exception.reason());
     }
 }

@@ -1,7 +1,7 @@
 package io.etcdagent.daemon.rollout;
 
-import static io.etcdagent.daemon.rollout.Example.M1;
-import static io.etcdagent.daemon.rollout.Example.M2;
+import static io.etcdagent.daemon.rollout.RolloutFixture.M1;
+import static io.etcdagent.daemon.rollout.RolloutFixture.M2;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
@@ -31,7 +31,7 @@ import org.junit.jupiter.api.extension.ExtendWith;
 @ExtendWith(SharedClusters.class)
 final class RolloutStoreIT {
 
-    private static final Duration CALL = Duration.ofSeconds(30);
+    private static final Duration CALL_TIMEOUT = Duration.ofSeconds(30);
 
     private final TestConnections connections = TestConnections.plain();
     private final Keys keys = new Keys("/rollout-store-" + UUID.randomUUID());
@@ -42,12 +42,13 @@ final class RolloutStoreIT {
         List<EtcdConnection> members = cluster.endpoints().stream()
                 .<EtcdConnection>map(connections::get)
                 .toList();
-        etcd = new EtcdFailover(() -> members, CALL, System::nanoTime);
-        store = new RolloutStore(etcd, new SharedState(etcd, keys, CALL, CALL, new SystemTime()), keys, CALL);
+        etcd = new EtcdFailover(() -> members, CALL_TIMEOUT, System::nanoTime);
+        store = new RolloutStore(
+                etcd, new SharedState(etcd, keys, CALL_TIMEOUT, CALL_TIMEOUT, new SystemTime()), keys, CALL_TIMEOUT);
     }
 
     @AfterEach
-    void stop() {
+    void tearDown() {
         connections.close();
     }
 
@@ -55,48 +56,50 @@ final class RolloutStoreIT {
         return store.current().orElseThrow();
     }
 
-    private Rollout declared(String id) throws CoordinationException {
-        return store.declare(Example.rollout(id, 0), store.declarations()).orElseThrow();
+    private Rollout create(String id) throws CoordinationException {
+        return store.create(RolloutFixture.rollout(id, 0), store.pointerRevision())
+                .orElseThrow();
     }
 
-    private Optional<Rollout> begin(Rollout seen, int second) throws CoordinationException {
-        return store.write(Example.at(seen, second == 1 ? M1 : M2, RolloutMemberState.RUNNING, second));
+    private Optional<Rollout> startStep(Rollout rollout, int second) throws CoordinationException {
+        return store.write(
+                RolloutFixture.withMemberState(rollout, second == 1 ? M1 : M2, RolloutMemberState.RUNNING, second));
     }
 
     @Test
     void whatIsWrittenIsGivenAsItStandsInEtcd() throws CoordinationException {
-        Rollout declared = declared("r1");
-        assertEquals(declared, current());
-        assertEquals(declared, store.currentKnown().orElseThrow());
+        Rollout created = create("r1");
+        assertEquals(created, current());
+        assertEquals(created, store.currentCached().orElseThrow());
 
-        Rollout next = Example.at(declared, M1, RolloutMemberState.RUNNING, 1);
-        Rollout begun =
-                store.write(next.with(next.member(M1).orElseThrow(), "run-1")).orElseThrow();
+        Rollout updated = RolloutFixture.withMemberState(created, M1, RolloutMemberState.RUNNING, 1);
+        Rollout started = store.write(updated.with(updated.member(M1).orElseThrow(), "run-1"))
+                .orElseThrow();
 
-        assertEquals(begun, current());
-        assertEquals("run-1", begun.run());
-        assertTrue(begun.view().revision() > declared.view().revision());
+        assertEquals(started, current());
+        assertEquals("run-1", started.invocationId());
+        assertTrue(started.view().revision() > created.view().revision());
     }
 
     @Test
     void ofTwoThatAreDeclaredAtOnceOneIsCurrent() throws Exception {
-        long before = store.declarations();
-        declared("r1");
+        long pointerRevision = store.pointerRevision();
+        create("r1");
 
-        assertEquals(Optional.empty(), store.declare(Example.rollout("r2", 0), before));
+        assertEquals(Optional.empty(), store.create(RolloutFixture.rollout("r2", 0), pointerRevision));
 
         assertEquals("r1", current().id());
     }
 
     @Test
     void aTurnIsTakenOnceAndNotAfterAPause() throws Exception {
-        Rollout seen = declared("r1");
-        Rollout begun = begin(seen, 1).orElseThrow();
-        assertEquals(Optional.empty(), begin(seen, 2), "by what was seen before the first turn");
+        Rollout rollout = create("r1");
+        Rollout started = startStep(rollout, 1).orElseThrow();
+        assertEquals(Optional.empty(), startStep(rollout, 2), "by what was seen before the first turn");
 
-        store.write(begun.changed(RolloutState.PAUSED, "uid 0", "the pager", Example.NOW));
+        store.write(started.transitionTo(RolloutState.PAUSED, "uid 0", "the pager", RolloutFixture.NOW));
 
-        assertEquals(Optional.empty(), begin(begun, 2));
+        assertEquals(Optional.empty(), startStep(started, 2));
         assertEquals(
                 RolloutMemberState.PENDING, current().member(M2).orElseThrow().state());
     }
@@ -104,21 +107,21 @@ final class RolloutStoreIT {
     /** etcd refuses the second of two attempts because of what the first one wrote. */
     @Test
     void aWriteThatIsSentTwiceIsMade() throws CoordinationException {
-        Rollout next = Example.at(declared("r1"), M1, RolloutMemberState.RUNNING, 1);
-        Optional<Rollout> first = store.write(next);
+        Rollout updated = RolloutFixture.withMemberState(create("r1"), M1, RolloutMemberState.RUNNING, 1);
+        Optional<Rollout> first = store.write(updated);
 
-        assertEquals(first, store.write(next));
+        assertEquals(first, store.write(updated));
 
-        Rollout another = Example.rollout("r2", 0);
-        long declarations = store.declarations();
-        Optional<Rollout> second = store.declare(another, declarations);
-        assertEquals(second, store.declare(another, declarations));
+        Rollout secondRollout = RolloutFixture.rollout("r2", 0);
+        long pointerRevision = store.pointerRevision();
+        Optional<Rollout> second = store.create(secondRollout, pointerRevision);
+        assertEquals(second, store.create(secondRollout, pointerRevision));
     }
 
     @Test
     void theLastTenAreRememberedAndNoKeyOfOlderOnesIsLeft() throws Exception {
         for (int i = 1; i <= 13; i++) {
-            declared("r" + i);
+            create("r" + i);
         }
 
         assertEquals(
@@ -126,22 +129,23 @@ final class RolloutStoreIT {
                         .mapToObj(i -> "r" + i)
                         .toList(),
                 store.history().stream().map(Rollout::id).toList());
-        assertEquals(10 + 1, etcd.list(keys.rollouts(), CALL).size());
+        assertEquals(10 + 1, etcd.list(keys.rollouts(), CALL_TIMEOUT).size());
         assertEquals("r13", current().id());
     }
 
     @Test
     void aRolloutOfANewerVersionIsNotReadAndOlderOnesStillAre() throws Exception {
-        declared("r1");
+        create("r1");
         etcd.commit(
                 Transaction.begin()
                         .put(keys.rollout("r2"), "{\"version\":2}")
                         .put(keys.currentRollout(), "{\"version\":1,\"id\":\"r2\"}"),
-                CALL);
+                CALL_TIMEOUT);
 
-        String words = assertThrows(CoordinationException.class, store::current).getMessage();
+        String message =
+                assertThrows(CoordinationException.class, store::current).getMessage();
 
-        assertTrue(words.contains("/rollouts/r2 has version 2"), words);
+        assertTrue(message.contains("/rollouts/r2 has version 2"), message);
         assertEquals(List.of("r1"), store.history().stream().map(Rollout::id).toList());
     }
 }

@@ -1,10 +1,10 @@
 package io.etcdagent.daemon.rollout;
 
-import static io.etcdagent.daemon.rollout.Example.M1;
-import static io.etcdagent.daemon.rollout.Example.M2;
-import static io.etcdagent.daemon.rollout.Example.M3;
-import static io.etcdagent.daemon.rollout.Example.NOW;
-import static io.etcdagent.daemon.rollout.Example.OTHER;
+import static io.etcdagent.daemon.rollout.RolloutFixture.EXCLUDED;
+import static io.etcdagent.daemon.rollout.RolloutFixture.M1;
+import static io.etcdagent.daemon.rollout.RolloutFixture.M2;
+import static io.etcdagent.daemon.rollout.RolloutFixture.M3;
+import static io.etcdagent.daemon.rollout.RolloutFixture.NOW;
 import static io.etcdagent.protocol.RolloutView.RolloutMemberState.FAILED;
 import static io.etcdagent.protocol.RolloutView.RolloutMemberState.PENDING;
 import static io.etcdagent.protocol.RolloutView.RolloutMemberState.RUNNING;
@@ -36,16 +36,21 @@ import org.junit.jupiter.params.provider.EnumSource;
 /** Tests the rules of a rollout. */
 final class RolloutTest {
 
-    private static final Optional<MemberId> NOBODY_KNOWN = Optional.empty();
+    private static final Optional<MemberId> NO_LEADER = Optional.empty();
 
-    private final Rollout fresh = Example.rollout("r1", 0);
+    private final Rollout initial = RolloutFixture.rollout("r1", 0);
 
-    private static Rollout all(Rollout rollout, RolloutMemberState m1, RolloutMemberState m2, RolloutMemberState m3) {
-        return Example.at(Example.at(Example.at(rollout, M1, m1, 1), M2, m2, 2), M3, m3, 3);
+    private static Rollout withStates(
+            Rollout rollout, RolloutMemberState m1, RolloutMemberState m2, RolloutMemberState m3) {
+        return RolloutFixture.withMemberState(
+                RolloutFixture.withMemberState(RolloutFixture.withMemberState(rollout, M1, m1, 1), M2, m2, 2),
+                M3,
+                m3,
+                3);
     }
 
-    private static String turn(Rollout rollout, Optional<MemberId> leader) {
-        return rollout.next(leader).map(RolloutMemberView::name).orElse("nobody");
+    private static String nextMember(Rollout rollout, Optional<MemberId> leader) {
+        return rollout.nextMember(leader).map(RolloutMemberView::name).orElse("nobody");
     }
 
     private static List<String> order(Rollout rollout, Optional<MemberId> leader) {
@@ -56,61 +61,79 @@ final class RolloutTest {
 
     @Test
     void followersComeByIdAsUnsignedNumberAndWhoeverLeadsNowLast() {
-        assertEquals(List.of("m1", "m2", "m3"), order(fresh, NOBODY_KNOWN));
-        assertEquals("m1", turn(fresh, NOBODY_KNOWN));
-        assertEquals(List.of("m2", "m3", "m1"), order(fresh, Optional.of(M1)));
-        assertEquals("m2", turn(fresh, Optional.of(M1)));
+        assertEquals(List.of("m1", "m2", "m3"), order(initial, NO_LEADER));
+        assertEquals("m1", nextMember(initial, NO_LEADER));
+        assertEquals(List.of("m2", "m3", "m1"), order(initial, Optional.of(M1)));
+        assertEquals("m2", nextMember(initial, Optional.of(M1)));
 
-        Rollout later = Example.at(fresh, M2, SUCCEEDED, 1);
-        assertEquals("m1", turn(later, Optional.of(M3)), "not the leader of the beginning");
+        Rollout later = RolloutFixture.withMemberState(initial, M2, SUCCEEDED, 1);
+        assertEquals("m1", nextMember(later, Optional.of(M3)), "not the leader of the beginning");
     }
 
     @Test
     void thoseThatHaveBegunStandFirstAsTheyBeganAndTheOneAtWorkHasTheTurn() {
-        Rollout begun = Example.at(Example.at(fresh, M3, SUCCEEDED, 1), M2, RUNNING, 2);
+        Rollout started = RolloutFixture.withMemberState(
+                RolloutFixture.withMemberState(initial, M3, SUCCEEDED, 1), M2, RUNNING, 2);
 
-        assertEquals(List.of("m3", "m2", "m1"), order(begun, Optional.of(M2)));
-        assertEquals("m2", turn(begun, Optional.of(M2)), "even when it leads");
-        assertEquals("m3", turn(Example.at(Example.at(fresh, M1, SKIPPED, 1), M2, SUCCEEDED, 2), NOBODY_KNOWN));
-        assertEquals("nobody", turn(all(fresh, SUCCEEDED, SUCCEEDED, SUCCEEDED), NOBODY_KNOWN));
+        assertEquals(List.of("m3", "m2", "m1"), order(started, Optional.of(M2)));
+        assertEquals("m2", nextMember(started, Optional.of(M2)), "even when it leads");
+        assertEquals(
+                "m3",
+                nextMember(
+                        RolloutFixture.withMemberState(
+                                RolloutFixture.withMemberState(initial, M1, SKIPPED, 1), M2, SUCCEEDED, 2),
+                        NO_LEADER));
+        assertEquals("nobody", nextMember(withStates(initial, SUCCEEDED, SUCCEEDED, SUCCEEDED), NO_LEADER));
     }
 
     @Test
     void afterMoreFailuresThanItsBudgetItIsNobodysTurnNotEvenTheOneAtWorks() {
-        assertEquals("nobody", turn(Example.at(Example.at(fresh, M1, FAILED, 1), M2, RUNNING, 2), NOBODY_KNOWN));
+        assertEquals(
+                "nobody",
+                nextMember(
+                        RolloutFixture.withMemberState(
+                                RolloutFixture.withMemberState(initial, M1, FAILED, 1), M2, RUNNING, 2),
+                        NO_LEADER));
 
-        Rollout lenient = Example.at(Example.rollout("r1", 1), M1, FAILED, 1);
-        assertEquals("m2", turn(lenient, NOBODY_KNOWN));
-        assertEquals("nobody", turn(Example.at(lenient, M2, FAILED, 2), NOBODY_KNOWN));
+        Rollout lenient = RolloutFixture.withMemberState(RolloutFixture.rollout("r1", 1), M1, FAILED, 1);
+        assertEquals("m2", nextMember(lenient, NO_LEADER));
+        assertEquals("nobody", nextMember(RolloutFixture.withMemberState(lenient, M2, FAILED, 2), NO_LEADER));
     }
 
     @Test
     void nothingIsConcludedWhileThereIsWorkLeft() {
-        assertEquals(fresh, fresh.concluded(NOW));
-        Rollout nearly = all(fresh, SUCCEEDED, SUCCEEDED, RUNNING);
-        assertEquals(nearly, nearly.concluded(NOW));
+        assertEquals(initial, initial.conclude(NOW));
+        Rollout almostDone = withStates(initial, SUCCEEDED, SUCCEEDED, RUNNING);
+        assertEquals(almostDone, almostDone.conclude(NOW));
     }
 
     @Test
     void itHasSucceededWhenAllHaveAndWhatWasSkippedIsToldApart() {
-        Rollout done = all(fresh, SUCCEEDED, SUCCEEDED, SUCCEEDED).concluded(NOW);
+        Rollout done = withStates(initial, SUCCEEDED, SUCCEEDED, SUCCEEDED).conclude(NOW);
         assertEquals(RolloutState.SUCCEEDED, done.view().state());
         assertEquals("3 of 3 members restarted and verified", done.view().message());
         assertEquals(NOW, done.view().endedAt());
-        assertSame(done, done.concluded("later"));
+        assertSame(done, done.conclude("later"));
 
         assertEquals(
                 "2 of 3 members restarted and verified; the others were skipped",
-                all(fresh, SUCCEEDED, SKIPPED, SUCCEEDED).concluded(NOW).view().message());
+                withStates(initial, SUCCEEDED, SKIPPED, SUCCEEDED)
+                        .conclude(NOW)
+                        .view()
+                        .message());
         assertEquals(
                 "there was nothing to do: all members were skipped",
-                all(fresh, SKIPPED, SKIPPED, SKIPPED).concluded(NOW).view().message());
+                withStates(initial, SKIPPED, SKIPPED, SKIPPED)
+                        .conclude(NOW)
+                        .view()
+                        .message());
     }
 
     @Test
     void aFailureBeyondTheBudgetPausesItAndSaysWhoAndWhy() {
-        Rollout paused =
-                Example.at(Example.at(fresh, M1, SUCCEEDED, 1), M2, FAILED, 2).concluded(NOW);
+        Rollout paused = RolloutFixture.withMemberState(
+                        RolloutFixture.withMemberState(initial, M1, SUCCEEDED, 1), M2, FAILED, 2)
+                .conclude(NOW);
 
         assertEquals(RolloutState.PAUSED, paused.view().state());
         assertEquals(
@@ -119,27 +142,30 @@ final class RolloutTest {
         assertEquals(
                 new RolloutPause("the agents, because of a failure", "m2 (22) failed: words of m2", NOW),
                 paused.view().pause());
-        assertSame(paused, paused.concluded("later"), "not paused again");
+        assertSame(paused, paused.conclude("later"), "not paused again");
     }
 
     @Test
     void withinTheBudgetItGoesOnAndSaysAtTheEndWhatFailed() {
-        Rollout one = Example.at(Example.at(Example.rollout("r1", 1), M1, FAILED, 1), M2, SUCCEEDED, 2);
-        assertEquals(one, one.concluded(NOW));
+        Rollout oneFailed = RolloutFixture.withMemberState(
+                RolloutFixture.withMemberState(RolloutFixture.rollout("r1", 1), M1, FAILED, 1), M2, SUCCEEDED, 2);
+        assertEquals(oneFailed, oneFailed.conclude(NOW));
 
-        Rollout over = Example.at(one, M3, SUCCEEDED, 3).concluded(NOW);
-        assertEquals(RolloutState.FAILED, over.view().state());
-        assertEquals("ended, but m1 (11) failed: words of m1", over.view().message());
+        Rollout ended =
+                RolloutFixture.withMemberState(oneFailed, M3, SUCCEEDED, 3).conclude(NOW);
+        assertEquals(RolloutState.FAILED, ended.view().state());
+        assertEquals("ended, but m1 (11) failed: words of m1", ended.view().message());
     }
 
     @Test
     void aPausedOneEndsWhenNothingIsLeftToDo() throws Exception {
-        Rollout paused = Example.at(fresh, M1, RUNNING, 1).changed(RolloutState.PAUSED, "uid 0", "", NOW);
+        Rollout paused = RolloutFixture.withMemberState(initial, M1, RUNNING, 1)
+                .transitionTo(RolloutState.PAUSED, "uid 0", "", NOW);
         assertFalse(paused.view().isIdle());
 
-        Rollout over = all(paused, SUCCEEDED, SUCCEEDED, SUCCEEDED).concluded(NOW);
-        assertEquals(RolloutState.SUCCEEDED, over.view().state());
-        assertNull(over.view().pause());
+        Rollout ended = withStates(paused, SUCCEEDED, SUCCEEDED, SUCCEEDED).conclude(NOW);
+        assertEquals(RolloutState.SUCCEEDED, ended.view().state());
+        assertNull(ended.view().pause());
     }
 
     private static MemberList cluster(MemberId... members) {
@@ -152,88 +178,92 @@ final class RolloutTest {
 
     @Test
     void aMemberThatJoinedIsNotedOnceAndLeftAlone() {
-        MemberList grown = cluster(M1, M2, M3, OTHER, new MemberId(0x77));
-        assertEquals(fresh, fresh.following(cluster(M1, M2, M3, OTHER), NOW));
+        MemberList grown = cluster(M1, M2, M3, EXCLUDED, new MemberId(0x77));
+        assertEquals(initial, initial.reconcile(cluster(M1, M2, M3, EXCLUDED), NOW));
 
-        Rollout noted = fresh.following(grown, NOW);
+        Rollout reconciled = initial.reconcile(grown, NOW);
 
         assertEquals(
                 List.of("name-77 (77) joined the cluster after the rollout had begun (noted " + NOW
                         + "): it is left alone"),
-                noted.view().notes());
-        assertEquals(fresh.view().members(), noted.view().members());
-        assertEquals(noted, noted.following(grown, "later"));
+                reconciled.view().notes());
+        assertEquals(initial.view().members(), reconciled.view().members());
+        assertEquals(reconciled, reconciled.reconcile(grown, "later"));
     }
 
     @Test
     void aMemberThatWasRemovedIsSkippedAndNotedUnlessItWasDone() {
-        Rollout begun = Example.at(Example.at(fresh, M1, SUCCEEDED, 1), M2, RUNNING, 2);
+        Rollout started = RolloutFixture.withMemberState(
+                RolloutFixture.withMemberState(initial, M1, SUCCEEDED, 1), M2, RUNNING, 2);
 
-        Rollout noted = begun.following(cluster(M3, OTHER), NOW);
+        Rollout reconciled = started.reconcile(cluster(M3, EXCLUDED), NOW);
 
-        assertEquals(SUCCEEDED, noted.member(M1).orElseThrow().state());
-        assertEquals(SKIPPED, noted.member(M2).orElseThrow().state());
+        assertEquals(SUCCEEDED, reconciled.member(M1).orElseThrow().state());
+        assertEquals(SKIPPED, reconciled.member(M2).orElseThrow().state());
         assertEquals(
                 List.of("m2 (22) was removed from the cluster (noted " + NOW + "): it is skipped"),
-                noted.view().notes());
+                reconciled.view().notes());
     }
 
     @Test
     void aPauseHasAnOwnerAReasonAndATimeAndIsThereOnce() throws Exception {
-        Rollout paused = fresh.changed(RolloutState.PAUSED, "uid 0", "the pager", NOW);
+        Rollout paused = initial.transitionTo(RolloutState.PAUSED, "uid 0", "the pager", NOW);
 
         assertEquals(
                 "paused by uid 0: the pager; no further member is stopped",
                 paused.view().message());
         assertEquals(new RolloutPause("uid 0", "the pager", NOW), paused.view().pause());
         assertTrue(paused.view().isIdle());
-        assertSame(paused, paused.changed(RolloutState.PAUSED, "uid 1", "another", "later"));
+        assertSame(paused, paused.transitionTo(RolloutState.PAUSED, "uid 1", "another", "later"));
     }
 
     @Test
     void resumeGivesWhatFailedAnotherTryAndForgetsThePause() throws Exception {
-        Rollout paused =
-                Example.at(Example.at(fresh, M1, SUCCEEDED, 1), M2, FAILED, 2).concluded(NOW);
+        Rollout paused = RolloutFixture.withMemberState(
+                        RolloutFixture.withMemberState(initial, M1, SUCCEEDED, 1), M2, FAILED, 2)
+                .conclude(NOW);
 
-        Rollout resumed = paused.changed(RolloutState.RUNNING, "uid 1", "repaired", NOW);
+        Rollout resumed = paused.transitionTo(RolloutState.RUNNING, "uid 1", "repaired", NOW);
 
         assertEquals("resumed by uid 1: repaired", resumed.view().message());
         assertNull(resumed.view().pause());
-        RolloutMemberView again = resumed.member(M2).orElseThrow();
-        assertEquals(PENDING, again.state());
-        assertEquals("to be tried again", again.message());
-        assertNull(again.startedAt());
+        RolloutMemberView retried = resumed.member(M2).orElseThrow();
+        assertEquals(PENDING, retried.state());
+        assertEquals("to be tried again", retried.message());
+        assertNull(retried.startedAt());
         assertEquals(SUCCEEDED, resumed.member(M1).orElseThrow().state());
-        assertSame(resumed, resumed.changed(RolloutState.RUNNING, "uid 1", "", "later"));
+        assertSame(resumed, resumed.transitionTo(RolloutState.RUNNING, "uid 1", "", "later"));
     }
 
     /** For instance by a client that did not receive the answer to its first resume. */
     @Test
     void aPauseThatNobodyHasSeenIsNotEnded() throws Exception {
-        Rollout paused = Example.at(fresh, M2, FAILED, 2).concluded("first");
-        paused.requirePause("first");
-        Rollout resumed = paused.changed(RolloutState.RUNNING, "uid 1", "", NOW);
-        resumed.requirePause("first");
+        Rollout paused = RolloutFixture.withMemberState(initial, M2, FAILED, 2).conclude("first");
+        paused.requirePausedSince("first");
+        Rollout resumed = paused.transitionTo(RolloutState.RUNNING, "uid 1", "", NOW);
+        resumed.requirePausedSince("first");
 
-        Rollout pausedAgain = Example.at(resumed, M2, FAILED, 3).concluded("second");
+        Rollout pausedAgain =
+                RolloutFixture.withMemberState(resumed, M2, FAILED, 3).conclude("second");
 
-        RequestRefusedException refused =
-                assertThrows(RequestRefusedException.class, () -> pausedAgain.requirePause("first"));
-        assertTrue(refused.words().startsWith("rollout r1 was paused again at second ("), refused.words());
+        RequestRefusedException exception =
+                assertThrows(RequestRefusedException.class, () -> pausedAgain.requirePausedSince("first"));
+        assertTrue(exception.words().startsWith("rollout r1 was paused again at second ("), exception.words());
     }
 
     @ParameterizedTest
     @EnumSource(names = {"PAUSED", "RUNNING"})
-    void whatIsOverIsNotChangedAnyMore(RolloutState wanted) throws Exception {
-        Rollout aborted = fresh.changed(RolloutState.ABORTED, "uid 0", "enough", NOW);
+    void whatIsOverIsNotChangedAnyMore(RolloutState target) throws Exception {
+        Rollout aborted = initial.transitionTo(RolloutState.ABORTED, "uid 0", "enough", NOW);
         assertEquals("aborted by uid 0: enough", aborted.view().message());
         assertEquals(NOW, aborted.view().endedAt());
 
-        RequestRefusedException refused =
-                assertThrows(RequestRefusedException.class, () -> aborted.changed(wanted, "uid 0", "", "later"));
+        RequestRefusedException exception =
+                assertThrows(RequestRefusedException.class, () -> aborted.transitionTo(target, "uid 0", "", "later"));
 
-        assertEquals(RequestRefusedException.Reason.CONFLICT, refused.reason());
-        assertTrue(refused.words().startsWith("rollout r1 was aborted (aborted by uid 0: enough)"), refused.words());
-        assertSame(aborted, aborted.changed(RolloutState.ABORTED, "uid 0", "", "later"));
+        assertEquals(RequestRefusedException.Reason.CONFLICT, exception.reason());
+        assertTrue(
+                exception.words().startsWith("rollout r1 was aborted (aborted by uid 0: enough)"), exception.words());
+        assertSame(aborted, aborted.transitionTo(RolloutState.ABORTED, "uid 0", "", "later"));
     }
 }

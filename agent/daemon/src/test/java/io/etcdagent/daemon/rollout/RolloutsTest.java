@@ -12,52 +12,52 @@ import org.junit.jupiter.api.Test;
 /** Tests the followers of a rollout. */
 final class RolloutsTest {
 
-    private static final RolloutView UNTOUCHED = Example.rollout("r1", 0).view();
-    private static final RolloutView BEGUN = Example.at(
-                    Example.rollout("r1", 0), Example.M1, RolloutMemberState.RUNNING, 1)
+    private static final RolloutView INITIAL = RolloutFixture.rollout("r1", 0).view();
+    private static final RolloutView STARTED = RolloutFixture.withMemberState(
+                    RolloutFixture.rollout("r1", 0), RolloutFixture.M1, RolloutMemberState.RUNNING, 1)
             .view();
 
-    private final Rollouts.Followers followers = new Rollouts.Followers();
-    private final List<RolloutView> heard = new ArrayList<>();
+    private final Rollouts.Subscribers subscribers = new Rollouts.Subscribers();
+    private final List<RolloutView> received = new ArrayList<>();
 
     @Test
     void whoeverComesLaterHearsTheNewestViewAtOnceAndTheSameAgainIsNoNews() {
-        followers.tell(UNTOUCHED);
-        followers.tell(BEGUN);
-        followers.add(heard::add);
-        followers.tell(BEGUN);
-        followers.tell(UNTOUCHED);
+        subscribers.publish(INITIAL);
+        subscribers.publish(STARTED);
+        subscribers.add(received::add);
+        subscribers.publish(STARTED);
+        subscribers.publish(INITIAL);
 
-        assertEquals(List.of(BEGUN, UNTOUCHED), heard);
-        assertEquals(Optional.of(UNTOUCHED), followers.latest());
+        assertEquals(List.of(STARTED, INITIAL), received);
+        assertEquals(Optional.of(INITIAL), subscribers.latest());
     }
 
     /** For instance by somebody who deletes the agents' keys in etcd to start over. */
     @Test
     void whatWasDeletedIsNotShownAnyMore() {
-        followers.tell(BEGUN);
+        subscribers.publish(STARTED);
 
-        followers.forget();
+        subscribers.clear();
 
-        assertEquals(Optional.empty(), followers.latest());
-        followers.add(heard::add);
-        assertEquals(List.of(), heard);
+        assertEquals(Optional.empty(), subscribers.latest());
+        subscribers.add(received::add);
+        assertEquals(List.of(), received);
     }
 
     @Test
     void whoeverHasGoneHearsNothingMoreAndMayGoWhileItIsTold() {
-        List<Runnable> leave = new ArrayList<>();
-        leave.add(followers.add(view -> {
-            heard.add(view);
-            leave.get(0).run();
+        List<Runnable> unsubscribe = new ArrayList<>();
+        unsubscribe.add(subscribers.add(view -> {
+            received.add(view);
+            unsubscribe.get(0).run();
         }));
-        List<RolloutView> others = new ArrayList<>();
-        followers.add(others::add);
+        List<RolloutView> receivedBySecond = new ArrayList<>();
+        subscribers.add(receivedBySecond::add);
 
-        followers.tell(UNTOUCHED);
-        followers.tell(BEGUN);
+        subscribers.publish(INITIAL);
+        subscribers.publish(STARTED);
 
-        assertEquals(List.of(UNTOUCHED), heard);
-        assertEquals(List.of(UNTOUCHED, BEGUN), others);
+        assertEquals(List.of(INITIAL), received);
+        assertEquals(List.of(INITIAL, STARTED), receivedBySecond);
     }
 }

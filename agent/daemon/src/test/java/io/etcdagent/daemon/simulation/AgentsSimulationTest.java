@@ -225,7 +225,7 @@ class AgentsSimulationTest {
                     .withSettleSeconds(settleSeconds)
                     .withMembers(members.stream().map(host -> host.name).toList())
                     .withFailureBudget(scheduler.random().nextInt(2));
-            ask("declares a rollout", asked -> asked.rollouts().declare(request, "op", Optional.empty()));
+            ask("declares a rollout", asked -> asked.rollouts().submit(request, "op", Optional.empty()));
         }
 
         private void changeRollout(int how) {

@@ -39,7 +39,7 @@ class BackupsSimulationTest {
         private boolean atWork;
 
         private Host(World world, String name) {
-            super(Path.of("/backups"), name, new Keep(1, INTERVAL), world.scheduler.process("disk"));
+            super(Path.of("/backups"), name, new Retention(1, INTERVAL), world.scheduler.process("disk"));
             this.world = world;
             this.name = name;
             this.unit = new SimulatedUnit(world.scheduler, world.etcd, name);
@@ -77,12 +77,12 @@ class BackupsSimulationTest {
         }
 
         @Override
-        public Optional<String> obstacle(long bytes) {
+        public Optional<String> blocker(long bytes) {
             return full ? Optional.of("the disk is full") : Optional.empty();
         }
 
         @Override
-        public void dropUnfinished() {}
+        public void deleteTempFiles() {}
 
         @Override
         public List<Backup> list() {
@@ -90,7 +90,7 @@ class BackupsSimulationTest {
         }
 
         @Override
-        public Backup take(EtcdConnection member, MemberId expected, boolean deletes) {
+        public Backup create(EtcdConnection member, MemberId expected, boolean deletes) {
             assertTrue(!full && deletes);
             long begun = world.scheduler.nanos();
             atWork = true;

@@ -1,7 +1,7 @@
 package io.etcdagent.daemon.simulation;
 
 import io.etcdagent.daemon.backup.BackupFiles;
-import io.etcdagent.daemon.backup.BackupSteps;
+import io.etcdagent.daemon.backup.BackupHooks;
 import io.etcdagent.daemon.backup.Backups;
 import io.etcdagent.daemon.cluster.ClusterProbe;
 import io.etcdagent.daemon.cluster.ClusterProbe.BootstrapPeers;
@@ -208,7 +208,7 @@ final class SimulatedAgent {
                 operations,
                 dependencies,
                 new EndedRollouts(Optional.empty()),
-                Rollouts.PATIENCE);
+                Rollouts.DEFAULT_GATE_TIMEOUT);
     }
 
     /** As {@code Agent.start} does. */
@@ -232,9 +232,10 @@ final class SimulatedAgent {
     /** Makes backups next to this agent; not started yet. */
     Backups backups(Duration interval, BackupFiles files) {
         return new Backups(
-                new Backups.Settings(Optional.of(interval), files.directory(), new BackupFiles.Keep(1, interval)),
+                new Backups.BackupConfig(
+                        Optional.of(interval), files.directory(), new BackupFiles.Retention(1, interval)),
                 files,
-                new BackupSteps(Path.of("/nowhere/backup.d"), steps, time),
+                new BackupHooks(Path.of("/nowhere/backup.d"), steps, time),
                 name -> connections.get(endpoint),
                 this::cluster,
                 this::localNode,

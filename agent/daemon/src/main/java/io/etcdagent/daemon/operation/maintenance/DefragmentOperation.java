@@ -57,7 +57,7 @@ final class DefragmentOperation extends Operation {
             stop.transferLeadership();
             stop.writeRecord();
             run.enterPhase(Phase.DEFRAGMENT, "defragmenting the backend file");
-            MemberStatus before = statusBefore();
+            MemberStatus before = readStatus();
             stop.recheckAndCommit();
             return verify(before, defragment(deps.localMember(), run.node().label(), before, run));
         } catch (OperationAbortedException e) {
@@ -67,7 +67,7 @@ final class DefragmentOperation extends Operation {
         }
     }
 
-    private MemberStatus statusBefore() throws OperationAbortedException {
+    private MemberStatus readStatus() throws OperationAbortedException {
         try {
             return deps.localMember().status(STATUS_TIMEOUT);
         } catch (EtcdException e) {
@@ -98,27 +98,28 @@ final class DefragmentOperation extends Operation {
     }
 
     /** Verifies the member even if the call failed. The start gates stay closed while it is still defragmenting. */
-    private OperationResult verify(MemberStatus before, String problem) throws InterruptedException {
+    private OperationResult verify(MemberStatus before, String error) throws InterruptedException {
         run.advance(Phase.VERIFY, "waiting for the start gates");
-        List<GateView> closed = MemberStart.of(run).awaitHealthy(deps.time().after(deps.verifyTimeout()));
-        if (!closed.isEmpty()) {
+        List<GateView> failedGates =
+                MemberStart.of(run).awaitHealthy(deps.time().after(deps.verifyTimeout()));
+        if (!failedGates.isEmpty()) {
             return OperationResult.unfinished(
-                    (problem.isEmpty() ? "" : problem + "; ") + run.node().label()
+                    (error.isEmpty() ? "" : error + "; ") + run.node().label()
                             + " was told to defragment, but is not healthy after "
-                            + deps.verifyTimeout().toSeconds() + " s: " + Gate.summary(closed)
+                            + deps.verifyTimeout().toSeconds() + " s: " + Gate.summary(failedGates)
                             + "; the disruption record stays until it is, so no other member is stopped; if an operator has stopped etcd, "
                             + deps.unit().manualCommands().start() + "; see: etcd-agentctl diagnose",
-                    closed);
+                    failedGates);
         }
-        Outcome outcome = new Outcome(before.dbSize(), sizeAfter(), problem);
+        DefragmentOutcome outcome = new DefragmentOutcome(before.dbSize(), readDbSize(), error);
         return run.finish(
                 "removing the disruption record",
                 run::removeRecord,
-                OperationResult.of(outcome.state(), outcome.words(run.node()))
+                OperationResult.of(outcome.state(), outcome.message(run.node()))
                         .withSpace(outcome.space().orElse(null)));
     }
 
-    private Optional<Long> sizeAfter() {
+    private Optional<Long> readDbSize() {
         try {
             return Optional.of(deps.localMember().status(STATUS_TIMEOUT).dbSize());
         } catch (EtcdException e) {
@@ -133,34 +134,34 @@ final class DefragmentOperation extends Operation {
      *
      * @param before the size of the backend file right before, in bytes
      * @param after its size afterwards, empty when that could not be read
-     * @param problem why the call failed; empty if it succeeded
+     * @param error why the call failed; empty if it succeeded
      */
-    record Outcome(long before, Optional<Long> after, String problem) {
+    record DefragmentOutcome(long before, Optional<Long> after, String error) {
 
-        private boolean done() {
-            return problem.isEmpty() || after.filter(bytes -> bytes < before).isPresent();
+        private boolean isSuccessful() {
+            return error.isEmpty() || after.filter(bytes -> bytes < before).isPresent();
         }
 
         OperationState state() {
-            return done() ? OperationState.SUCCEEDED : OperationState.FAILED;
+            return isSuccessful() ? OperationState.SUCCEEDED : OperationState.FAILED;
         }
 
         Optional<DbSizeChange> space() {
-            return done() ? after.map(bytes -> new DbSizeChange(before, bytes)) : Optional.empty();
+            return isSuccessful() ? after.map(bytes -> new DbSizeChange(before, bytes)) : Optional.empty();
         }
 
-        String words(LocalNode node) {
+        String message(LocalNode node) {
             String sizeBefore = FileSize.format(before);
             String sizeAfter = after.map(FileSize::format).orElse("an unknown size");
-            if (!done()) {
-                return node.label() + " is healthy, but may not have been defragmented: " + problem
+            if (!isSuccessful()) {
+                return node.label() + " is healthy, but may not have been defragmented: " + error
                         + "; its backend file was " + sizeBefore + " and is now " + sizeAfter
                         + "; once the cause is fixed, try again: etcd-agentctl defragment";
             }
             return node.label() + " defragmented: its backend file went from " + sizeBefore + " to " + sizeAfter
-                    + (problem.isEmpty()
+                    + (error.isEmpty()
                             ? ""
-                            : "; the request itself failed, but the smaller file shows that it worked: " + problem);
+                            : "; the request itself failed, but the smaller file shows that it worked: " + error);
         }
     }
 }

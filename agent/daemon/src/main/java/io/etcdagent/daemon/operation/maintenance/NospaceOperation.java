@@ -51,50 +51,50 @@ final class NospaceOperation extends Operation {
     private static final Duration COMPACT_TIMEOUT = Duration.ofMinutes(30);
 
     /** Longer than the pause between two batches. */
-    private static final Duration COMPACTION_RESTS = Duration.ofSeconds(1);
+    private static final Duration COMPACTION_POLL_INTERVAL = Duration.ofSeconds(1);
 
-    private static final Duration LOOK_AGAIN = Duration.ofMillis(300);
+    private static final Duration POLL_INTERVAL = Duration.ofMillis(300);
 
     /** The quota divided by this must be free afterwards, or the alarm would soon be back. */
-    private static final int FREE_PART = 10;
+    private static final int HEADROOM_DIVISOR = 10;
 
     private final EtcdFailover etcd;
     private final StorageLimits storage;
-    private final String scratchKey;
+    private final String probeKey;
 
     /** The quota of this node's member, read when the operation begins; the others are assumed to have the same. */
     private OptionalLong quota = OptionalLong.empty();
 
     /** The failed disk space gates of the members that have to be defragmented, but were not. */
-    private final List<GateView> withoutRoom = new ArrayList<>();
+    private final List<GateView> diskSpaceFailures = new ArrayList<>();
 
-    NospaceOperation(OperationRun run, EtcdFailover etcd, StorageLimits storage, String scratchKey) {
+    NospaceOperation(OperationRun run, EtcdFailover etcd, StorageLimits storage, String probeKey) {
         super(run);
         this.etcd = etcd;
         this.storage = storage;
-        this.scratchKey = scratchKey;
+        this.probeKey = probeKey;
     }
 
     @Override
     protected OperationResult run() throws InterruptedException {
         try {
             run.enterPhase(Phase.CHECK, "checking the gates");
-            ClusterView before = lookOrRefuse();
-            tellPlan(before);
-            long compacted = compact();
-            int defragmented = defragmentAll(compacted);
-            if (!withoutRoom.isEmpty()) {
+            ClusterView before = requireGates();
+            reportPlan(before);
+            long compactRevision = compact();
+            int defragmented = defragmentAll(compactRevision);
+            if (!diskSpaceFailures.isEmpty()) {
                 return run.undo(OperationAbortedException.incomplete(
                         Notice.of("the alarm stays: the history is compacted and " + defragmented
                                 + " members were defragmented, but "
-                                + withoutRoom.size() + " may lack the disk space. Make room as shown below, or "
+                                + diskSpaceFailures.size() + " may lack the disk space. Make room as shown below, or "
                                 + raiseQuota(before.statuses()
                                         .mapToLong(MemberStatus::dbSize)
                                         .max()
                                         .orElse(0))),
-                        withoutRoom));
+                        diskSpaceFailures));
             }
-            return disarm(lookBetween(defragmented), totalSize(before), compacted);
+            return disarm(recheckGates(defragmented), totalSize(before), compactRevision);
         } catch (OperationAbortedException e) {
             return run.undo(e);
         }
@@ -105,7 +105,7 @@ final class NospaceOperation extends Operation {
     protected OperationResult dryRun() {
         run.events().enterPhase(Phase.CHECK, "checking the gates for a dry run");
         try {
-            tellPlan(lookOrRefuse());
+            reportPlan(requireGates());
             return OperationResult.of(OperationState.SUCCEEDED, "dry run: all gates are open; " + run.nothingDone());
         } catch (OperationAbortedException e) {
             OperationResult refused = e.toResult(run.request().kind());
@@ -115,7 +115,7 @@ final class NospaceOperation extends Operation {
 
     // ---- gates ----
 
-    private List<GateView> closedGates(ClusterView cluster) {
+    private List<GateView> failedGates(ClusterView cluster) {
         return Gate.failed(NospaceGates.check(new NospaceGates.NospaceContext(
                 cluster,
                 cluster.servingVoters().isEmpty() ? Optional.empty() : lockQueue(),
@@ -132,23 +132,24 @@ final class NospaceOperation extends Operation {
         }
     }
 
-    private ClusterView lookOrRefuse() throws OperationAbortedException {
+    private ClusterView requireGates() throws OperationAbortedException {
         ClusterView cluster = deps.cluster();
-        List<GateView> closed = closedGates(cluster);
-        if (!closed.isEmpty()) {
+        List<GateView> failedGates = failedGates(cluster);
+        if (!failedGates.isEmpty()) {
             throw OperationAbortedException.refused(
-                    "the alarm was not cleared: blocked by " + Gate.summary(closed), closed);
+                    "the alarm was not cleared: blocked by " + Gate.summary(failedGates), failedGates);
         }
         return cluster;
     }
 
     /** Checks the gates again between two members. A closed gate is now a failure, because something has been done. */
-    private ClusterView lookBetween(int done) throws OperationAbortedException {
+    private ClusterView recheckGates(int defragmented) throws OperationAbortedException {
         ClusterView cluster = deps.cluster();
-        List<GateView> closed = closedGates(cluster);
-        if (!closed.isEmpty()) {
-            throw OperationAbortedException.incomplete(done + " members were defragmented; the others are blocked by "
-                    + Gate.summary(closed) + "; once that is fixed, try again");
+        List<GateView> failedGates = failedGates(cluster);
+        if (!failedGates.isEmpty()) {
+            throw OperationAbortedException.incomplete(
+                    defragmented + " members were defragmented; the others are blocked by " + Gate.summary(failedGates)
+                            + "; once that is fixed, try again");
         }
         return cluster;
     }
@@ -156,11 +157,11 @@ final class NospaceOperation extends Operation {
     /**
      * The members in the order in which they are defragmented: by ID, the leader last. Learners cannot be defragmented.
      */
-    private static List<MemberObservation> inOrder(ClusterView cluster) {
+    private static List<MemberObservation> votersLeaderLast(ClusterView cluster) {
         return cluster.observations().stream()
-                .filter(seen -> !seen.member().learner())
+                .filter(observation -> !observation.member().learner())
                 .sorted(Comparator.comparing(MemberObservation::isLeader)
-                        .thenComparing(seen -> seen.member().id()))
+                        .thenComparing(observation -> observation.member().id()))
                 .toList();
     }
 
@@ -170,16 +171,16 @@ final class NospaceOperation extends Operation {
 
     // ---- the plan ----
 
-    private void tellPlan(ClusterView cluster) throws OperationAbortedException {
-        long newest;
+    private void reportPlan(ClusterView cluster) throws OperationAbortedException {
+        long latestRevision;
         try {
-            newest = etcd.call(CALL_TIMEOUT, EtcdConnection::revision);
+            latestRevision = etcd.call(CALL_TIMEOUT, EtcdConnection::revision);
         } catch (EtcdException e) {
             throw OperationAbortedException.failed(e.getMessage() + "; nothing was done");
         }
         OptionalLong configured = storage.quota().get();
         quota = configured.orElse(0) < 0 ? OptionalLong.of(Long.MAX_VALUE) : configured;
-        List<MemberObservation> members = inOrder(cluster);
+        List<MemberObservation> members = votersLeaderLast(cluster);
         run.reportProgress("plan: "
                 + cluster.alarms().stream()
                         .map(alarm -> alarm.kind() + " at " + cluster.label(alarm.member()))
@@ -189,22 +190,26 @@ final class NospaceOperation extends Operation {
                         ? "not known"
                         : configured.getAsLong() < 0 ? "off" : FileSize.format(configured.getAsLong()))
                 + "; the backend files: "
-                + members.stream().map(NospaceOperation::sizes).collect(Collectors.joining(", ")));
-        run.reportProgress(
-                "plan: compact the history before revision " + compactTo(newest) + " (the newest is " + newest
-                        + "): all current values stay; older revisions are gone for good, and a watch or read that"
-                        + " asks for one fails and must start again");
+                + members.stream().map(NospaceOperation::describeSize).collect(Collectors.joining(", ")));
+        run.reportProgress("plan: compact the history before revision " + compactRevision(latestRevision)
+                + " (the newest is " + latestRevision
+                + "): all current values stay; older revisions are gone for good, and a watch or read that"
+                + " asks for one fails and must start again");
         run.reportProgress("plan: defragment one member at a time, which does not answer meanwhile: "
-                + members.stream().map(seen -> seen.member().label()).collect(Collectors.joining(", then "))
+                + members.stream()
+                        .map(observation -> observation.member().label())
+                        .collect(Collectors.joining(", then "))
                 + "; if the first file does not get well below the quota, the others are left as they are");
         // Compaction lowers what a member needs, so the gate itself comes after it.
-        Gate.failed(members.stream().map(member -> diskSpace(member, cluster)).toList())
+        Gate.failed(members.stream()
+                        .map(member -> checkDiskSpace(member, cluster))
+                        .toList())
                 .forEach(gate -> run.reportProgress(
                         "plan: unless compaction changes it, one member is skipped: " + gate.evidence()));
         run.reportProgress("plan: disarm the alarms, and try a write at every member");
     }
 
-    private GateView diskSpace(MemberObservation member, ClusterView cluster) {
+    private GateView checkDiskSpace(MemberObservation member, ClusterView cluster) {
         MemberId id = member.member().id();
         boolean isLocal = cluster.localId().equals(Optional.of(id));
         return DiskSpaceGate.checkForAlarmClearing(
@@ -213,15 +218,16 @@ final class NospaceOperation extends Operation {
                 isLocal ? storage.localFree().get() : storage.reportedFree().apply(id));
     }
 
-    private static String sizes(MemberObservation seen) {
-        MemberStatus status = seen.status().orElseThrow();
-        return seen.member().label() + " " + FileSize.format(status.dbSize()) + ", in use "
+    private static String describeSize(MemberObservation observation) {
+        MemberStatus status = observation.status().orElseThrow();
+        return observation.member().label() + " " + FileSize.format(status.dbSize()) + ", in use "
                 + FileSize.format(status.dbSizeInUse());
     }
 
     /** Keeps as many revisions besides the newest as were asked for. */
-    private long compactTo(long newest) {
-        return Math.max(1, newest - Objects.requireNonNullElse(run.request().keepRevisions(), 0L));
+    private long compactRevision(long latestRevision) {
+        return Math.max(
+                1, latestRevision - Objects.requireNonNullElse(run.request().keepRevisions(), 0L));
     }
 
     // ---- compact ----
@@ -230,7 +236,7 @@ final class NospaceOperation extends Operation {
     private long compact() throws OperationAbortedException, InterruptedException {
         run.enterPhase(Phase.COMPACT, "compacting the history");
         try {
-            long revision = compactTo(etcd.call(CALL_TIMEOUT, EtcdConnection::revision));
+            long revision = compactRevision(etcd.call(CALL_TIMEOUT, EtcdConnection::revision));
             run.commit();
             run.callWithHeartbeat("compact", () -> compact(revision));
             return revision;
@@ -256,60 +262,61 @@ final class NospaceOperation extends Operation {
     // ---- defragment ----
 
     /** @return how many members were defragmented */
-    private int defragmentAll(long compacted) throws OperationAbortedException, InterruptedException {
+    private int defragmentAll(long compactRevision) throws OperationAbortedException, InterruptedException {
         run.enterPhase(Phase.DEFRAGMENT, "defragmenting the members one at a time");
         Set<MemberId> visited = new HashSet<>();
-        int done = 0;
+        int defragmented = 0;
         while (true) {
             // The leader may change meanwhile, so the order is determined each time.
-            Optional<MemberObservation> next = inOrder(lookBetween(done)).stream()
-                    .filter(seen -> !visited.contains(seen.member().id()))
+            Optional<MemberObservation> next = votersLeaderLast(recheckGates(defragmented)).stream()
+                    .filter(observation ->
+                            !visited.contains(observation.member().id()))
                     .findFirst();
             if (next.isEmpty()) {
-                return done;
+                return defragmented;
             }
-            if (defragment(next.get(), compacted, done)) {
-                done++;
+            if (defragment(next.get(), compactRevision, defragmented)) {
+                defragmented++;
             }
             visited.add(next.get().member().id());
         }
     }
 
     /** Returns false if the member is skipped. */
-    private boolean defragment(MemberObservation seen, long compacted, int done)
+    private boolean defragment(MemberObservation observation, long compactRevision, int defragmented)
             throws OperationAbortedException, InterruptedException {
-        String label = seen.member().label();
-        EtcdConnection member = deps.connections().get(seen.endpoint().orElseThrow());
-        MemberStatus status = seen.status().orElseThrow();
+        String label = observation.member().label();
+        EtcdConnection member = deps.connections().get(observation.endpoint().orElseThrow());
+        MemberStatus status = observation.status().orElseThrow();
         long before = status.dbSize();
-        String problem;
+        String error;
         long after;
         try {
             awaitCompacted(member);
             // That can take minutes, and another member may have failed meanwhile.
-            ClusterView cluster = lookBetween(done);
+            ClusterView cluster = recheckGates(defragmented);
             MemberObservation compactedMember = cluster.observation(
-                            seen.member().id())
+                            observation.member().id())
                     .orElseThrow(
                             () -> OperationAbortedException.incomplete(label + " has left the cluster; try again"));
-            GateView diskSpace = diskSpace(compactedMember, cluster);
-            if (isSkipped(compactedMember, diskSpace)) {
+            GateView diskSpace = checkDiskSpace(compactedMember, cluster);
+            if (shouldSkip(compactedMember, diskSpace)) {
                 return false;
             }
-            problem = DefragmentOperation.defragment(member, label, status, run);
-            awaitAllHealthy(label, problem);
+            error = DefragmentOperation.defragment(member, label, status, run);
+            awaitAllHealthy(label, error);
             after = member.status(CALL_TIMEOUT).dbSize();
         } catch (EtcdException e) {
             throw OperationAbortedException.incomplete("the size of the backend file of " + label
                     + " could not be read; no other member is defragmented: " + e.getMessage());
         }
-        if (!problem.isEmpty() && after >= before) {
+        if (!error.isEmpty() && after >= before) {
             throw OperationAbortedException.incomplete(
-                    label + " was not defragmented, and no other member will be: " + problem);
+                    label + " was not defragmented, and no other member will be: " + error);
         }
         run.reportProgress(label + " is healthy again: its backend file went from " + FileSize.format(before) + " to "
                 + FileSize.format(after));
-        refuseIfTooLittleWasFreed(label, before, after, compacted);
+        requireHeadroom(label, before, after, compactRevision);
         return true;
     }
 
@@ -318,27 +325,27 @@ final class NospaceOperation extends Operation {
      * than at two. So is one without room: each agent can measure its own disk, so repeating the command on that
      * member's host always makes progress.
      */
-    private boolean isSkipped(MemberObservation member, GateView diskSpace) {
+    private boolean shouldSkip(MemberObservation member, GateView diskSpace) {
         MemberStatus status = member.status().orElseThrow();
-        boolean hasFreePages = isWellBelow(status.dbSizeInUse(), status.dbSize());
-        boolean fits = quota.isPresent() && isWellBelow(status.dbSize(), quota.getAsLong());
-        boolean isUnnecessary = diskSpace.passed() ? fits && !hasFreePages : fits || (quota.isEmpty() && !hasFreePages);
-        if (isUnnecessary) {
+        boolean hasFreePages = hasHeadroom(status.dbSizeInUse(), status.dbSize());
+        boolean fits = quota.isPresent() && hasHeadroom(status.dbSize(), quota.getAsLong());
+        boolean unnecessary = diskSpace.passed() ? fits && !hasFreePages : fits || (quota.isEmpty() && !hasFreePages);
+        if (unnecessary) {
             run.reportProgress(member.member().label() + " is skipped: its backend file does not have to shrink");
         } else if (!diskSpace.passed()) {
             run.reportProgress("skipped: " + diskSpace.evidence());
-            withoutRoom.add(diskSpace);
+            diskSpaceFailures.add(diskSpace);
         }
-        return isUnnecessary || !diskSpace.passed();
+        return unnecessary || !diskSpace.passed();
     }
 
-    private static boolean isWellBelow(long size, long limit) {
-        return size <= limit - limit / FREE_PART;
+    private static boolean hasHeadroom(long size, long limit) {
+        return size <= limit - limit / HEADROOM_DIVISOR;
     }
 
     /** The agents cannot restart members under the alarm, because the restart lock needs a new lease. */
-    private String raiseQuota(long backendSize) {
-        long suggested = 2 * Math.max(backendSize, quota.orElse(0));
+    private String raiseQuota(long dbSize) {
+        long suggested = 2 * Math.max(dbSize, quota.orElse(0));
         return "raise the quota: set ETCD_QUOTA_BACKEND_BYTES=" + suggested
                 + " (quota-backend-bytes) in etcd's settings on every host; on one host at a time, run systemctl restart "
                 + deps.unit().name()
@@ -352,44 +359,44 @@ final class NospaceOperation extends Operation {
      */
     private void awaitCompacted(EtcdConnection member) throws EtcdException, InterruptedException {
         Deadline deadline = deps.time().after(COMPACT_TIMEOUT);
-        long last = -1;
+        long previousInUse = -1;
         while (!deadline.isExpired()) {
             long inUse = member.status(CALL_TIMEOUT).dbSizeInUse();
-            if (inUse == last) {
+            if (inUse == previousInUse) {
                 return;
             }
-            last = inUse;
-            run.sleep(COMPACTION_RESTS);
+            previousInUse = inUse;
+            run.sleep(COMPACTION_POLL_INTERVAL);
         }
     }
 
-    private void awaitAllHealthy(String label, String problem) throws OperationAbortedException, InterruptedException {
+    private void awaitAllHealthy(String label, String error) throws OperationAbortedException, InterruptedException {
         Deadline deadline = deps.time().after(deps.verifyTimeout());
         while (true) {
-            List<GateView> closed = closedGates(deps.cluster()).stream()
+            List<GateView> failedGates = failedGates(deps.cluster()).stream()
                     .filter(gate -> gate.is(GateId.CLUSTER_REACHABLE) || gate.is(GateId.ALL_MEMBERS_HEALTHY))
                     .toList();
-            if (closed.isEmpty()) {
+            if (failedGates.isEmpty()) {
                 return;
             }
             if (deadline.isExpired()) {
-                throw OperationAbortedException.incomplete((problem.isEmpty() ? "" : problem + "; ") + label
+                throw OperationAbortedException.incomplete((error.isEmpty() ? "" : error + "; ") + label
                         + " was told to defragment, but not all members are healthy after "
-                        + deps.verifyTimeout().toSeconds() + " s: " + Gate.summary(closed)
+                        + deps.verifyTimeout().toSeconds() + " s: " + Gate.summary(failedGates)
                         + "; no other member is defragmented");
             }
-            run.events().reportWaiting(closed);
-            run.sleep(LOOK_AGAIN);
+            run.events().reportWaiting(failedGates);
+            run.sleep(POLL_INTERVAL);
         }
     }
 
     /** Defragmenting makes a member unavailable, so the others are left alone if the first one gained too little. */
-    private void refuseIfTooLittleWasFreed(String label, long before, long after, long compacted)
+    private void requireHeadroom(String label, long before, long after, long compactRevision)
             throws OperationAbortedException {
         long limit = quota.orElse(before);
-        if (!isWellBelow(after, limit)) {
+        if (!hasHeadroom(after, limit)) {
             throw OperationAbortedException.incomplete(
-                    "the history before revision " + compacted + " is gone and " + label
+                    "the history before revision " + compactRevision + " is gone and " + label
                             + " was defragmented, but it still uses "
                             + FileSize.format(after) + " of " + FileSize.format(limit)
                             + ": no other member is defragmented. Delete keys that are not needed, which etcd allows"
@@ -400,7 +407,8 @@ final class NospaceOperation extends Operation {
 
     // ---- disarm ----
 
-    private OperationResult disarm(ClusterView cluster, long before, long compacted) throws OperationAbortedException {
+    private OperationResult disarm(ClusterView cluster, long before, long compactRevision)
+            throws OperationAbortedException {
         run.enterPhase(Phase.CLEANUP, "disarming the alarms, and trying a write at every member");
         try {
             for (Alarm alarm : cluster.alarms()) {
@@ -409,11 +417,12 @@ final class NospaceOperation extends Operation {
                     return alarm;
                 });
             }
-            for (MemberObservation seen : inOrder(cluster)) {
+            for (MemberObservation observation : votersLeaderLast(cluster)) {
                 // A member whose file is too large refuses the write and raises the alarm again.
-                EtcdConnection member = deps.connections().get(seen.endpoint().orElseThrow());
-                member.commit(Transaction.begin().put(scratchKey, ""), CALL_TIMEOUT);
-                member.commit(Transaction.begin().delete(scratchKey), CALL_TIMEOUT);
+                EtcdConnection member =
+                        deps.connections().get(observation.endpoint().orElseThrow());
+                member.commit(Transaction.begin().put(probeKey, ""), CALL_TIMEOUT);
+                member.commit(Transaction.begin().delete(probeKey), CALL_TIMEOUT);
             }
         } catch (EtcdException e) {
             throw OperationAbortedException.incomplete("the alarm was disarmed, but not every member accepts writes: "
@@ -428,7 +437,7 @@ final class NospaceOperation extends Operation {
                                 "every member accepts writes again: the backend files went from "
                                         + FileSize.format(before) + " to "
                                         + FileSize.format(after) + " in total, and the history before revision "
-                                        + compacted
+                                        + compactRevision
                                         + " is gone; to keep them from filling up again, find out what writes so much, and"
                                         + " check the automatic compaction (--auto-compaction-retention)")
                         .withSpace(new DbSizeChange(before, after)));

@@ -17,23 +17,23 @@ final class DataComparison {
     private static final Duration CALL_TIMEOUT = Duration.ofSeconds(10);
 
     /** The result of a comparison. */
-    sealed interface Outcome {
+    sealed interface ComparisonResult {
 
         /**
          * Both have the same keys.
          *
-         * @param other the member that it was compared with, for operators
+         * @param peer the member that it was compared with, for operators
          */
-        record Equal(long revision, String other) implements Outcome {}
+        record Equal(long revision, String peer) implements ComparisonResult {}
 
         /** The hashes differ at the same revision, with the history compacted to the same revision. */
-        record Different(String words) implements Outcome {}
+        record Mismatch(String message) implements ComparisonResult {}
 
         /**
          * The data could not be compared this time, for instance because a member lagged behind or had just compacted
          * its history.
          */
-        record Unknown(String why) implements Outcome {}
+        record Inconclusive(String reason) implements ComparisonResult {}
     }
 
     private DataComparison() {}
@@ -43,40 +43,42 @@ final class DataComparison {
      * writes while it hashes its keys, and a leader renews no leases either, so that they expire. So the leader is
      * asked only if there is no other.
      */
-    static Outcome of(MemberId member, ClusterView cluster, EtcdConnections connections) {
-        Optional<MemberObservation> own = cluster.observation(member).filter(MemberObservation::isHealthy);
-        Optional<MemberObservation> other = cluster.observations().stream()
-                .filter(seen -> !seen.member().id().equals(member)
-                        && !seen.member().learner()
-                        && cluster.isHealthy(seen.member()))
+    static ComparisonResult compare(MemberId member, ClusterView cluster, EtcdConnections connections) {
+        Optional<MemberObservation> local = cluster.observation(member).filter(MemberObservation::isHealthy);
+        Optional<MemberObservation> peer = cluster.observations().stream()
+                .filter(observation -> !observation.member().id().equals(member)
+                        && !observation.member().learner()
+                        && cluster.isHealthy(observation.member()))
                 .min(Comparator.comparing(MemberObservation::isLeader));
-        if (own.isEmpty() || other.isEmpty()) {
-            return new Outcome.Unknown("not all members answer");
+        if (local.isEmpty() || peer.isEmpty()) {
+            return new ComparisonResult.Inconclusive("not all members answer");
         }
-        String ownLabel = own.get().member().label();
-        String otherLabel = other.get().member().label();
+        String localLabel = local.get().member().label();
+        String peerLabel = peer.get().member().label();
         try {
-            long revision = connection(own.get(), connections).revision(CALL_TIMEOUT);
-            KvHash ours = hash(own.get(), revision, connections);
-            KvHash theirs = hash(other.get(), revision, connections);
-            if (!ours.isComparableTo(theirs)) {
-                return new Outcome.Unknown(otherLabel + " has compacted its history to another revision");
+            long revision = connection(local.get(), connections).revision(CALL_TIMEOUT);
+            KvHash localHash = hash(local.get(), revision, connections);
+            KvHash peerHash = hash(peer.get(), revision, connections);
+            if (!localHash.isComparableTo(peerHash)) {
+                return new ComparisonResult.Inconclusive(peerLabel + " has compacted its history to another revision");
             }
-            return ours.hash() == theirs.hash()
-                    ? new Outcome.Equal(revision, otherLabel)
-                    : new Outcome.Different("at revision " + revision + " the keys of " + ownLabel + " have the hash "
-                            + ours.hash() + ", but those of " + otherLabel + " have " + theirs.hash());
+            return localHash.hash() == peerHash.hash()
+                    ? new ComparisonResult.Equal(revision, peerLabel)
+                    : new ComparisonResult.Mismatch(
+                            "at revision " + revision + " the keys of " + localLabel + " have the hash "
+                                    + localHash.hash() + ", but those of " + peerLabel + " have " + peerHash.hash());
         } catch (EtcdException e) {
-            return new Outcome.Unknown(e.getMessage());
+            return new ComparisonResult.Inconclusive(e.getMessage());
         }
     }
 
-    private static KvHash hash(MemberObservation of, long revision, EtcdConnections connections) throws EtcdException {
-        Duration within = of.status().orElseThrow().fullScanTimeout();
-        return connection(of, connections).hashKv(revision, within);
+    private static KvHash hash(MemberObservation member, long revision, EtcdConnections connections)
+            throws EtcdException {
+        Duration timeout = member.status().orElseThrow().fullScanTimeout();
+        return connection(member, connections).hashKv(revision, timeout);
     }
 
-    private static EtcdConnection connection(MemberObservation to, EtcdConnections connections) {
-        return connections.get(to.endpoint().orElseThrow());
+    private static EtcdConnection connection(MemberObservation member, EtcdConnections connections) {
+        return connections.get(member.endpoint().orElseThrow());
     }
 }

@@ -34,18 +34,18 @@ public class MemberData {
     static final long MARGIN_BYTES = 256L << 20;
 
     private final Optional<DataDirectory> directory;
-    private final Path state;
+    private final Path stateDirectory;
     private final Time time;
 
     /**
      * Changes nothing yet.
      *
      * @param directory empty if etcd's settings are not known
-     * @param state an existing directory; snapshots are kept in {@code snapshots} there
+     * @param stateDirectory an existing directory; snapshots are kept in {@code snapshots} there
      */
-    public MemberData(Optional<DataDirectory> directory, Path state, Time time) {
+    public MemberData(Optional<DataDirectory> directory, Path stateDirectory, Time time) {
         this.directory = directory;
-        this.state = state;
+        this.stateDirectory = stateDirectory;
         this.time = time;
     }
 
@@ -53,9 +53,9 @@ public class MemberData {
      * Whether the data can be moved aside, and whether there is room for the data of a new member. Changes nothing.
      *
      * @param deadId the member whose data it is, in hexadecimal
-     * @param others the size of the largest backend file of the others, in bytes
+     * @param maxDbSize the size of the largest backend file of the others, in bytes
      */
-    public DataState state(String deadId, long others) {
+    public DataState check(String deadId, long maxDbSize) {
         if (directory.isEmpty()) {
             return new DataState.Immovable(
                     "the data directory of this node's etcd is not known",
@@ -71,14 +71,14 @@ public class MemberData {
                     String.valueOf(e.getMessage()), "Once that is fixed, check again: etcd-agentctl recover --dry-run");
         }
         try {
-            long snapshotFree = Files.getFileStore(state).getUsableSpace();
+            long snapshotFree = Files.getFileStore(stateDirectory).getUsableSpace();
             long dataFree = directory.get().usableSpace();
             // Volumes of one pool are different devices and still share their free space.
-            boolean shared = directory.get().isOnSameDevice(state) || snapshotFree == dataFree;
+            boolean shared = directory.get().isOnSameDevice(stateDirectory) || snapshotFree == dataFree;
             // A quarter more, because the others keep growing meanwhile.
-            long needed = others + others / 4 + MARGIN_BYTES + (shared ? others : 0);
+            long needed = maxDbSize + maxDbSize / 4 + MARGIN_BYTES + (shared ? maxDbSize : 0);
             return new DataState.Movable(
-                    plan.isEmpty() ? "no data" : plan, dataFree, needed, snapshotFree, others + (MARGIN_BYTES >> 4));
+                    plan.isEmpty() ? "no data" : plan, dataFree, needed, snapshotFree, maxDbSize + (MARGIN_BYTES >> 4));
         } catch (IOException e) {
             return new DataState.Immovable("the free space could not be read: " + e, "See: df -h");
         }
@@ -90,35 +90,35 @@ public class MemberData {
      * @return the directories that are kept; none if there was no data
      * @throws IOException with a message for operators
      */
-    public List<Path> moveAside(String deadId, Instant at) throws IOException {
-        DataDirectory known =
+    public List<Path> moveAside(String deadId, Instant timestamp) throws IOException {
+        DataDirectory dataDirectory =
                 directory.orElseThrow(() -> new IOException("the data directory of this node's etcd is not known"));
-        List<Rename> plan = known.plan(deadId, at);
-        known.moveAside(plan);
-        return existing(plan);
+        List<Rename> plan = dataDirectory.plan(deadId, timestamp);
+        dataDirectory.moveAside(plan);
+        return existingTargets(plan);
     }
 
     /** What was moved aside for that member and time. */
-    public List<Path> kept(String deadId, Instant at) {
+    public List<Path> findMovedAside(String deadId, Instant timestamp) {
         try {
-            return directory.isPresent() ? existing(directory.get().plan(deadId, at)) : List.of();
+            return directory.isPresent() ? existingTargets(directory.get().plan(deadId, timestamp)) : List.of();
         } catch (IOException e) {
             return List.of();
         }
     }
 
-    private static List<Path> existing(List<Rename> renames) {
+    private static List<Path> existingTargets(List<Rename> renames) {
         return renames.stream().map(Rename::to).filter(Files::exists).toList();
     }
 
     /** The command that deletes the old data, for an operator to copy. */
-    static String deletion(List<Path> kept) {
+    static String deleteCommand(List<Path> paths) {
         return "rm -r -- "
-                + kept.stream().map(path -> ShellWords.quote(path.toString())).collect(Collectors.joining(" "));
+                + paths.stream().map(path -> ShellWords.quote(path.toString())).collect(Collectors.joining(" "));
     }
 
     /** The current size of the data in bytes, as far as it can be read. It grows while a new member copies its data. */
-    public long bytes() {
+    public long sizeBytes() {
         try {
             return directory.isPresent() ? directory.get().sizeInBytes() : 0;
         } catch (IOException | UncheckedIOException e) {
@@ -132,35 +132,35 @@ public class MemberData {
      * Takes a snapshot of a member, verifies it, and keeps it where only the agent's user can read it.
      *
      * @param name of its file, without the extension
-     * @param whileWaiting called whenever more data has arrived
+     * @param onProgress called whenever more data has arrived
      */
-    public VerifiedSnapshot takeSnapshot(EtcdConnection member, String name, Runnable whileWaiting)
+    public VerifiedSnapshot takeSnapshot(EtcdConnection member, String name, Runnable onProgress)
             throws SnapshotException {
-        Path snapshots = state.resolve("snapshots");
+        Path snapshots = stateDirectory.resolve("snapshots");
         try {
             if (!Files.isDirectory(snapshots)) {
                 Files.createDirectory(
                         snapshots, PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rwx------")));
             }
-            dropUnfinished(snapshots);
+            deletePartialSnapshots(snapshots);
         } catch (IOException e) {
             throw new SnapshotException("no snapshot can be saved in " + snapshots + ": " + e, e);
         }
-        return new SnapshotFile(snapshot(name)).take(member, whileWaiting);
+        return new SnapshotFile(snapshotPath(name)).take(member, onProgress);
     }
 
-    Path snapshot(String name) {
-        return state.resolve("snapshots").resolve(name + ".db");
+    Path snapshotPath(String name) {
+        return stateDirectory.resolve("snapshots").resolve(name + ".db");
     }
 
     /**
      * Deletes incomplete snapshots of an agent that died. Each operation uses its own file name, so nothing would
      * overwrite them.
      */
-    private static void dropUnfinished(Path snapshots) throws IOException {
-        try (DirectoryStream<Path> left = Files.newDirectoryStream(snapshots, "*.part")) {
-            for (Path unfinished : left) {
-                Files.deleteIfExists(unfinished);
+    private static void deletePartialSnapshots(Path snapshots) throws IOException {
+        try (DirectoryStream<Path> files = Files.newDirectoryStream(snapshots, "*.part")) {
+            for (Path file : files) {
+                Files.deleteIfExists(file);
             }
         }
     }

@@ -16,7 +16,7 @@ import io.etcdagent.daemon.operation.OperationRun;
 import io.etcdagent.daemon.operation.OperationStoreException;
 import io.etcdagent.daemon.operation.ReplacementPlan;
 import io.etcdagent.daemon.operation.SafeStop;
-import io.etcdagent.daemon.operation.replace.DataComparison.Outcome;
+import io.etcdagent.daemon.operation.replace.DataComparison.ComparisonResult;
 import io.etcdagent.daemon.time.Deadline;
 import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.protocol.FileSize;
@@ -52,50 +52,50 @@ import java.util.stream.Collectors;
 final class MemberReplacement {
 
     private static final Duration CALL_TIMEOUT = Duration.ofSeconds(10);
-    private static final Duration LOOK_AGAIN = Duration.ofMillis(100);
-    private static final Duration SAY_AGAIN = Duration.ofSeconds(5);
+    private static final Duration POLL_INTERVAL = Duration.ofMillis(100);
+    private static final Duration PROGRESS_INTERVAL = Duration.ofSeconds(5);
 
     private static final String GOES_ON = "; the disruption record stays, so no other member is stopped; this agent"
             + " keeps trying to replace the member; see: etcd-agentctl status";
 
-    private static final String COMPARE_BY_HAND =
+    private static final String HASH_COMMAND =
             "etcdctl --command-timeout=10m endpoint hashkv --cluster, with one --rev for all";
 
     /** Ends this attempt; another one continues. */
-    private static final class Unfinished extends Exception {
+    private static final class RetryLaterException extends Exception {
 
         private static final long serialVersionUID = 1;
 
-        private final String words;
+        private final String message;
 
-        Unfinished(String words) {
-            super(words);
-            this.words = words;
+        RetryLaterException(String message) {
+            super(message);
+            this.message = message;
         }
     }
 
     private interface Step {
         /** Checks what is missing, and does it. */
-        void take() throws EtcdException, Unfinished, InterruptedException;
+        void run() throws EtcdException, RetryLaterException, InterruptedException;
     }
 
     private final OperationRun run;
     private final Dependencies deps;
     private final EtcdFailover etcd;
-    private final MemberData data;
+    private final MemberData memberData;
 
     private volatile boolean awaitingAcknowledgement;
     private volatile boolean acknowledged;
 
-    MemberReplacement(OperationRun run, EtcdFailover etcd, MemberData data) {
+    MemberReplacement(OperationRun run, EtcdFailover etcd, MemberData memberData) {
         this.run = run;
         this.deps = run.deps();
         this.etcd = etcd;
-        this.data = data;
+        this.memberData = memberData;
     }
 
     /** Begins the replacement, which passes the point of no return. */
-    OperationResult begin(ReplacementPlan plan) throws InterruptedException {
+    OperationResult start(ReplacementPlan plan) throws InterruptedException {
         setPlan(plan);
         try {
             run.advanceDurably(Phase.REMOVE, "removing the dead member from the cluster");
@@ -105,30 +105,30 @@ final class MemberReplacement {
             // out.
             return unfinished("the plan for the replacement could not be saved: " + e.getMessage());
         }
-        return goOn();
+        return resume();
     }
 
     /** Continues at the phase in the journal. */
-    OperationResult goOn() throws InterruptedException {
+    OperationResult resume() throws InterruptedException {
         try {
             startOverIfRemoved();
-            if (before(Phase.START)) {
+            if (isBefore(Phase.START)) {
                 // From the start on, only MemberStart arms it: an agent that cannot start etcd must let it elapse, and
                 // not put that off with every attempt.
                 run.timerRenewal().arm();
             }
-            if (before(Phase.ADD) && !newMemberHasStarted()) {
+            if (isBefore(Phase.ADD) && !hasNewMemberStarted()) {
                 removeDeadMember();
                 writeJoinSettings();
                 moveDataAside();
             }
-            if (before(Phase.START)) {
-                List<Member> down = addNewMember();
-                if (!down.isEmpty()) {
-                    return suspend(down);
+            if (isBefore(Phase.START)) {
+                List<Member> downVoters = addNewMember();
+                if (!downVoters.isEmpty()) {
+                    return suspend(downVoters);
                 }
             }
-            if (before(Phase.VERIFY)) {
+            if (isBefore(Phase.VERIFY)) {
                 // Written again in any case, because the members may have changed.
                 writeJoinSettings();
                 run.advance(Phase.START, "starting etcd without data");
@@ -140,8 +140,8 @@ final class MemberReplacement {
                 }
             }
             return verify();
-        } catch (Unfinished e) {
-            return unfinished(e.words);
+        } catch (RetryLaterException e) {
+            return unfinished(e.message);
         }
     }
 
@@ -162,12 +162,12 @@ final class MemberReplacement {
         run.updateCheckpoint(checkpoint -> checkpoint.withReplacement(plan));
     }
 
-    private boolean before(Phase phase) {
+    private boolean isBefore(Phase phase) {
         return run.checkpoint().phase().compareTo(phase) < 0;
     }
 
-    private static OperationResult unfinished(String words) {
-        return OperationResult.unfinished(words + GOES_ON, List.of());
+    private static OperationResult unfinished(String message) {
+        return OperationResult.unfinished(message + GOES_ON, List.of());
     }
 
     // ---- remove the dead member and move its data ----
@@ -176,12 +176,12 @@ final class MemberReplacement {
      * Starts over if somebody removed the new member. A removed member never comes back, and its etcd exits at each
      * start, so another one has to take its place.
      */
-    private void startOverIfRemoved() throws Unfinished, InterruptedException {
-        if (before(Phase.ADD) || !situation().newMemberWasRemoved(plan())) {
+    private void startOverIfRemoved() throws RetryLaterException, InterruptedException {
+        if (isBefore(Phase.ADD) || !awaitContext().wasNewMemberRemoved(plan())) {
             return;
         }
         setPlan(plan().withAdded(null));
-        onceWritten(
+        advanceDurably(
                 Phase.REMOVE,
                 "somebody removed " + run.node().label() + " while it was joining, so another member is added");
     }
@@ -191,32 +191,32 @@ final class MemberReplacement {
      * while this agent was down, or a boot may have started a learner that an earlier attempt had added. The recovery
      * then goes on with that member.
      */
-    private boolean newMemberHasStarted() throws Unfinished, InterruptedException {
-        Optional<Member> started = situation().newMember(plan()).filter(Member::isStarted);
+    private boolean hasNewMemberStarted() throws RetryLaterException, InterruptedException {
+        Optional<Member> started = awaitContext().newMember(plan()).filter(Member::isStarted);
         started.ifPresent(member -> run.reportProgress(
                 member.label() + " has already taken the place of the dead member, so its data stays where it is"));
         return started.isPresent();
     }
 
-    private void onceWritten(Phase phase, String message) throws Unfinished {
+    private void advanceDurably(Phase phase, String message) throws RetryLaterException {
         try {
             run.advanceDurably(phase, message);
         } catch (OperationStoreException e) {
-            throw new Unfinished(e.getMessage());
+            throw new RetryLaterException(e.getMessage());
         }
     }
 
     /** Removes the dead member. The gates were checked right before this, so the others can do without it. */
-    private void removeDeadMember() throws Unfinished, InterruptedException {
+    private void removeDeadMember() throws RetryLaterException, InterruptedException {
         ReplacementPlan plan = plan();
         try {
             // A boot or the rescue timer may have started it again, with the old data.
             deps.unit().stop(SafeStop.STOP_TIMEOUT);
         } catch (UnitException e) {
-            throw new Unfinished("the dead etcd could not be stopped: " + e.getMessage());
+            throw new RetryLaterException("the dead etcd could not be stopped: " + e.getMessage());
         }
-        until("the dead member is removed", () -> {
-            Optional<Member> dead = situation().stillListed(plan);
+        retry("the dead member is removed", () -> {
+            Optional<Member> dead = awaitContext().memberToRemove(plan);
             if (dead.isPresent()) {
                 etcd.call(
                         CALL_TIMEOUT,
@@ -225,60 +225,60 @@ final class MemberReplacement {
         });
     }
 
-    private void writeJoinSettings() throws Unfinished, InterruptedException {
-        String initialCluster = situation().initialCluster();
+    private void writeJoinSettings() throws RetryLaterException, InterruptedException {
+        String initialCluster = awaitContext().initialCluster();
         try {
             deps.unit().joinSettings().write(initialCluster);
         } catch (UnitException e) {
-            throw new Unfinished("etcd could not be told how to join: " + e.getMessage());
+            throw new RetryLaterException("etcd could not be told how to join: " + e.getMessage());
         }
     }
 
-    private void moveDataAside() throws Unfinished {
-        onceWritten(Phase.MOVE_ASIDE, "moving the old data aside");
+    private void moveDataAside() throws RetryLaterException {
+        advanceDurably(Phase.MOVE_ASIDE, "moving the old data aside");
         // If there is data although the old data was moved, an etcd that was started in between has written it.
-        boolean again = !keptData().isEmpty() && data.bytes() > 0;
+        boolean recreated = !oldData().isEmpty() && memberData.sizeBytes() > 0;
         try {
-            List<Path> moved = data.moveAside(
-                    run.checkpoint().memberId(), again ? OperationRun.nowInSeconds(deps.time()) : begunAt());
+            List<Path> moved = memberData.moveAside(
+                    run.checkpoint().memberId(), recreated ? OperationRun.nowInSeconds(deps.time()) : startedAt());
             run.reportProgress(
                     moved.isEmpty()
                             ? "there was no data to move aside"
                             : "kept: " + moved.stream().map(Path::toString).collect(Collectors.joining(", ")));
         } catch (IOException e) {
-            throw new Unfinished("the old data could not be moved aside: " + e.getMessage());
+            throw new RetryLaterException("the old data could not be moved aside: " + e.getMessage());
         }
     }
 
     /** The old data. Its name has the dead member's ID and the time at which this operation began. */
-    private List<Path> keptData() {
-        return data.kept(run.checkpoint().memberId(), begunAt());
+    private List<Path> oldData() {
+        return memberData.findMovedAside(run.checkpoint().memberId(), startedAt());
     }
 
-    private Instant begunAt() {
+    private Instant startedAt() {
         return Instant.parse(run.checkpoint().startedAt());
     }
 
     // ---- add the new member ----
 
     /** @return the voters without which etcd refuses to add a member; empty once this node was added */
-    private List<Member> addNewMember() throws Unfinished, InterruptedException {
-        List<Member> down = new ArrayList<>();
-        onceWritten(Phase.ADD, "adding this node to the cluster");
-        until("this node is on the member list", () -> {
-            ReplacementContext now = situation();
-            Optional<Member> there = now.newMember(plan());
+    private List<Member> addNewMember() throws RetryLaterException, InterruptedException {
+        List<Member> downVoters = new ArrayList<>();
+        advanceDurably(Phase.ADD, "adding this node to the cluster");
+        retry("this node is on the member list", () -> {
+            ReplacementContext context = awaitContext();
+            Optional<Member> existing = context.newMember(plan());
             Member added;
-            if (there.isPresent()) {
-                added = there.get();
+            if (existing.isPresent()) {
+                added = existing.get();
             } else {
-                List<URI> urls = now.configured().peerUrls();
-                boolean learner = now.learners();
+                List<URI> urls = context.configured().peerUrls();
+                boolean asLearner = context.supportsLearners();
                 try {
-                    added = etcd.call(CALL_TIMEOUT, (member, deadline) -> member.addMember(urls, learner, deadline));
+                    added = etcd.call(CALL_TIMEOUT, (member, deadline) -> member.addMember(urls, asLearner, deadline));
                 } catch (EtcdException e) {
-                    down.addAll(situation().votersBlockingAdd(plan()));
-                    if (down.isEmpty()) {
+                    downVoters.addAll(awaitContext().votersBlockingAdd(plan()));
+                    if (downVoters.isEmpty()) {
                         throw e;
                     }
                     return;
@@ -286,59 +286,59 @@ final class MemberReplacement {
             }
             setPlan(plan().withAdded(added.id().hex()));
             run.switchToMember(added.id());
-            onceWritten(
+            advanceDurably(
                     Phase.ADD, "this node was added as " + run.node().label() + (added.learner() ? ", a learner" : ""));
         });
-        return down;
+        return downVoters;
     }
 
     /**
      * Gives up the disruption record until the other voters are back or removed, because it would block their recovery.
      * It protects nothing meanwhile: this node has no member, and the gates stop none while a voter is down.
      */
-    private OperationResult suspend(List<Member> down) throws Unfinished {
+    private OperationResult suspend(List<Member> downVoters) throws RetryLaterException {
         run.timerRenewal().disarm();
         try {
             run.removeRecord();
         } catch (CoordinationException e) {
-            throw new Unfinished("the disruption record could not be removed: " + e.getMessage());
+            throw new RetryLaterException("the disruption record could not be removed: " + e.getMessage());
         }
-        return OperationResult.unfinished(describeSuspension(down), List.of());
+        return OperationResult.unfinished(describeSuspension(downVoters), List.of());
     }
 
-    static String describeSuspension(List<Member> down) {
-        String labels = down.stream().map(Member::label).collect(Collectors.joining(", "));
+    static String describeSuspension(List<Member> downVoters) {
+        String labels = downVoters.stream().map(Member::label).collect(Collectors.joining(", "));
         return "the dead member is removed, but etcd adds no new one while another voter is down: " + labels
                 + ". This agent finishes the recovery as soon as that is resolved. Next, on the host of " + labels
                 + ": etcd-agentctl diagnose. If such a host is permanently gone: etcdctl member remove "
-                + down.get(0).id().hex();
+                + downVoters.get(0).id().hex();
     }
 
     // ---- start the new member ----
 
     /** Waits until the new member has caught up, although etcd would promote it with nine tenths of the log. */
-    private void awaitCaughtUp(MemberStart member) throws Unfinished, InterruptedException {
+    private void awaitCaughtUp(MemberStart member) throws RetryLaterException, InterruptedException {
         run.advance(Phase.CATCH_UP, "waiting until it has caught up with the others");
         CatchUp catchUp = new CatchUp(run.node().member());
-        Deadline sayAgain = deps.time().after(SAY_AGAIN);
-        Deadline deadline = patience();
+        Deadline nextProgressReport = deps.time().after(PROGRESS_INTERVAL);
+        Deadline deadline = newDeadline();
         while (true) {
-            run.sleep(LOOK_AGAIN);
-            CatchUp.Look look = catchUp.look(deps.cluster(), data.bytes());
-            if (look.done()) {
+            run.sleep(POLL_INTERVAL);
+            CatchUp.Progress progress = catchUp.update(deps.cluster(), memberData.sizeBytes());
+            if (progress.done()) {
                 return;
             }
             member.ensureRunning();
-            if (look.progressed()) {
-                deadline = patience();
+            if (progress.progressed()) {
+                deadline = newDeadline();
             }
             if (deadline.isExpired()) {
-                throw new Unfinished(run.node().label() + " has made no progress for "
-                        + deps.verifyTimeout().toSeconds() + " s: " + look.words() + lastLogLine());
+                throw new RetryLaterException(run.node().label() + " has made no progress for "
+                        + deps.verifyTimeout().toSeconds() + " s: " + progress.message() + lastLogLine());
             }
-            if (sayAgain.isExpired()) {
-                run.reportProgress(look.words());
-                sayAgain = deps.time().after(SAY_AGAIN);
+            if (nextProgressReport.isExpired()) {
+                run.reportProgress(progress.message());
+                nextProgressReport = deps.time().after(PROGRESS_INTERVAL);
             }
         }
     }
@@ -354,14 +354,14 @@ final class MemberReplacement {
         }
     }
 
-    private void promote() throws Unfinished, InterruptedException {
+    private void promote() throws RetryLaterException, InterruptedException {
         run.advance(Phase.PROMOTE, "promoting " + run.node().label() + " to a voter");
         MemberId id = run.node().member();
-        until("it is a voter", () -> {
-            Member entry = situation()
+        retry("it is a voter", () -> {
+            Member entry = awaitContext()
                     .cluster()
                     .find(id)
-                    .orElseThrow(() -> new Unfinished(
+                    .orElseThrow(() -> new RetryLaterException(
                             run.node().label() + " is not on the member list any more: somebody removed it"));
             if (entry.learner()) {
                 etcd.call(CALL_TIMEOUT, (member, deadline) -> member.promoteMember(id, deadline));
@@ -369,12 +369,13 @@ final class MemberReplacement {
         });
     }
 
-    private OperationResult verify() throws Unfinished, InterruptedException {
+    private OperationResult verify() throws RetryLaterException, InterruptedException {
         run.advance(Phase.VERIFY, "waiting for the start gates");
-        List<GateView> closed = MemberStart.of(run).startAndAwaitHealthy(patience());
-        if (!closed.isEmpty()) {
+        List<GateView> failedGates = MemberStart.of(run).startAndAwaitHealthy(newDeadline());
+        if (!failedGates.isEmpty()) {
             return OperationResult.unfinished(
-                    run.node().label() + " has joined, but is not healthy: " + Gate.summary(closed) + GOES_ON, closed);
+                    run.node().label() + " has joined, but is not healthy: " + Gate.summary(failedGates) + GOES_ON,
+                    failedGates);
         }
         // A learner refuses to hash its keys.
         return plan().staysLearner()
@@ -388,37 +389,38 @@ final class MemberReplacement {
     // ---- compare the data ----
 
     /** If the data differs, no member can be restarted until a person has seen it. */
-    private OperationResult compareData() throws Unfinished, InterruptedException {
+    private OperationResult compareData() throws RetryLaterException, InterruptedException {
         run.advance(Phase.COMPARE, "comparing its data with that of another member");
-        Outcome outcome = compare();
-        if (outcome instanceof Outcome.Equal equal) {
+        ComparisonResult outcome = compare();
+        if (outcome instanceof ComparisonResult.Equal equal) {
             return finish(
                     OperationState.SUCCEEDED,
                     " and is healthy; at revision " + equal.revision() + " its keys have the same hash as those of "
-                            + equal.other());
+                            + equal.peer());
         }
         MemberStart member = MemberStart.of(run);
-        if (outcome instanceof Outcome.Unknown unknown) {
+        if (outcome instanceof ComparisonResult.Inconclusive unknown) {
             // It may have died while it read its whole file for the first time.
-            List<GateView> closed = member.startAndAwaitHealthy(patience());
-            if (!closed.isEmpty()) {
+            List<GateView> failedGates = member.startAndAwaitHealthy(newDeadline());
+            if (!failedGates.isEmpty()) {
                 return OperationResult.unfinished(
-                        run.node().label() + " is no longer healthy: " + Gate.summary(closed) + GOES_ON, closed);
+                        run.node().label() + " is no longer healthy: " + Gate.summary(failedGates) + GOES_ON,
+                        failedGates);
             }
             return finish(
                     OperationState.SUCCEEDED,
-                    " and is healthy, but its keys could not be compared with those of another member: " + unknown.why()
-                            + "; to compare them by hand: " + COMPARE_BY_HAND);
+                    " and is healthy, but its keys could not be compared with those of another member: "
+                            + unknown.reason() + "; to compare them by hand: " + HASH_COMMAND);
         }
-        String difference = ((Outcome.Different) outcome).words();
+        String difference = ((ComparisonResult.Mismatch) outcome).message();
         awaitingAcknowledgement = true;
         while (!acknowledged) {
-            run.reportProgress(difference + "; find out why before you restart or remove any member: " + COMPARE_BY_HAND
+            run.reportProgress(difference + "; find out why before you restart or remove any member: " + HASH_COMMAND
                     + "; until then the disruption record blocks all restarts; to keep all members as they are and"
                     + " allow restarts again: etcd-agentctl cancel "
                     + run.id());
             member.ensureRunning();
-            run.sleep(SAY_AGAIN);
+            run.sleep(PROGRESS_INTERVAL);
         }
         return finish(
                 OperationState.FAILED,
@@ -429,35 +431,39 @@ final class MemberReplacement {
      * Compares the data, again if necessary, until the time is up. The members apply no writes while they hash their
      * keys, so they get as much time in between.
      */
-    private Outcome compare() throws Unfinished, InterruptedException {
+    private ComparisonResult compare() throws RetryLaterException, InterruptedException {
         MemberId member = run.node().member();
-        Deadline deadline = patience();
+        Deadline deadline = newDeadline();
         while (true) {
-            long begun = deps.time().nanos();
-            ClusterView cluster = situation().cluster();
-            CompletableFuture<Outcome> compared = new CompletableFuture<>();
+            long startNanos = deps.time().nanos();
+            ClusterView cluster = awaitContext().cluster();
+            CompletableFuture<ComparisonResult> future = new CompletableFuture<>();
             run.callWithHeartbeat(
-                    "compare", () -> compared.complete(DataComparison.of(member, cluster, deps.connections())));
-            Outcome outcome = compared.join();
-            if (!(outcome instanceof Outcome.Unknown unknown) || deadline.isExpired()) {
+                    "compare", () -> future.complete(DataComparison.compare(member, cluster, deps.connections())));
+            ComparisonResult outcome = future.join();
+            if (!(outcome instanceof ComparisonResult.Inconclusive unknown) || deadline.isExpired()) {
                 return outcome;
             }
-            run.reportProgress("trying again: " + unknown.why());
-            Deadline next = deps.time().after(Duration.ofNanos(deps.time().nanos() - begun));
+            run.reportProgress("trying again: " + unknown.reason());
+            Deadline next = deps.time().after(Duration.ofNanos(deps.time().nanos() - startNanos));
             do {
-                pause();
+                sleep();
             } while (!next.isExpired());
         }
     }
 
     private OperationResult finish(OperationState state, String outcome) {
-        List<Path> kept = keptData();
-        String words = run.node().label() + " has replaced "
+        List<Path> oldData = oldData();
+        String message = run.node().label() + " has replaced "
                 + plan().removed().map(id -> "member " + id.hex()).orElse("a member that had already been removed")
                 + outcome
-                + kept.stream().map(path -> "; the old data is kept: " + path).collect(Collectors.joining())
-                + "; the snapshot taken before is kept: " + data.snapshot(run.id())
-                + (kept.isEmpty() ? "" : "; when you no longer need the old data: " + MemberData.deletion(kept));
+                + oldData.stream()
+                        .map(path -> "; the old data is kept: " + path)
+                        .collect(Collectors.joining())
+                + "; the snapshot taken before is kept: " + memberData.snapshotPath(run.id())
+                + (oldData.isEmpty()
+                        ? ""
+                        : "; when you no longer need the old data: " + MemberData.deleteCommand(oldData));
         return run.finish(
                 "removing the join settings, the rescue timer and the disruption record",
                 () -> {
@@ -465,7 +471,7 @@ final class MemberReplacement {
                     deps.unit().rescueTimer().disarm();
                     run.removeRecord();
                 },
-                OperationResult.of(state, words));
+                OperationResult.of(state, message));
     }
 
     // ---- repeat until done ----
@@ -474,26 +480,27 @@ final class MemberReplacement {
      * Repeats a step until etcd has done it. If the answer to a call was lost, the next attempt sees whether it took
      * effect.
      */
-    private void until(String what, Step step) throws Unfinished, InterruptedException {
-        Deadline deadline = patience();
+    private void retry(String action, Step step) throws RetryLaterException, InterruptedException {
+        Deadline deadline = newDeadline();
         while (true) {
             try {
-                step.take();
+                step.run();
                 return;
             } catch (EtcdException e) {
                 run.reportProgress("trying again: " + e.getMessage());
                 if (deadline.isExpired()) {
-                    throw new Unfinished("timed out after "
-                            + deps.verifyTimeout().toSeconds() + " s of waiting until " + what + ": " + e.getMessage());
+                    throw new RetryLaterException(
+                            "timed out after " + deps.verifyTimeout().toSeconds() + " s of waiting until " + action
+                                    + ": " + e.getMessage());
                 }
             }
-            pause();
+            sleep();
         }
     }
 
     /** This node's member, and the cluster as the others see it now, confirmed by a quorum. */
-    private ReplacementContext situation() throws Unfinished, InterruptedException {
-        Deadline deadline = patience();
+    private ReplacementContext awaitContext() throws RetryLaterException, InterruptedException {
+        Deadline deadline = newDeadline();
         while (true) {
             ClusterView cluster = deps.cluster();
             Optional<ConfiguredMember> configured = deps.configured().get();
@@ -501,21 +508,21 @@ final class MemberReplacement {
                 return new ReplacementContext(configured.get(), cluster);
             }
             if (deadline.isExpired()) {
-                throw new Unfinished("the other members return no member list that a quorum confirms");
+                throw new RetryLaterException("the other members return no member list that a quorum confirms");
             }
-            pause();
+            sleep();
         }
     }
 
     /** The deadline for a step that makes no progress. */
-    private Deadline patience() {
+    private Deadline newDeadline() {
         return deps.time().after(deps.verifyTimeout());
     }
 
     /** Waits before the next look, and keeps the rescue timer from starting etcd meanwhile. */
-    private void pause() throws InterruptedException {
+    private void sleep() throws InterruptedException {
         run.timerRenewal().renewIfDue();
-        run.sleep(LOOK_AGAIN);
+        run.sleep(POLL_INTERVAL);
     }
 
     /**
@@ -528,14 +535,14 @@ final class MemberReplacement {
          * One look.
          *
          * @param progressed whether it made progress since the last look
-         * @param words the progress, for operators
+         * @param message the progress, for operators
          */
-        record Look(boolean done, boolean progressed, String words) {}
+        record Progress(boolean done, boolean progressed, String message) {}
 
         private final MemberId id;
-        private Optional<Long> goal = Optional.empty();
-        private long applied = -1;
-        private long bytes = -1;
+        private Optional<Long> targetIndex = Optional.empty();
+        private long appliedIndex = -1;
+        private long maxBytes = -1;
 
         CatchUp(MemberId id) {
             this.id = id;
@@ -544,23 +551,24 @@ final class MemberReplacement {
         /**
          * @param dataBytes how much data the member has on its disk; nothing else grows while it receives a snapshot
          */
-        Look look(ClusterView cluster, long dataBytes) {
-            boolean more = dataBytes > bytes;
-            bytes = Math.max(bytes, dataBytes);
-            String data = "; it has " + FileSize.format(dataBytes) + " of data";
-            Optional<MemberStatus> own =
+        Progress update(ClusterView cluster, long dataBytes) {
+            boolean progressed = dataBytes > maxBytes;
+            maxBytes = Math.max(maxBytes, dataBytes);
+            String memberData = "; it has " + FileSize.format(dataBytes) + " of data";
+            Optional<MemberStatus> localStatus =
                     cluster.status(id).filter(status -> status.memberId().equals(id));
-            if (own.isEmpty()) {
-                return new Look(false, more, "it does not answer yet" + data);
+            if (localStatus.isEmpty()) {
+                return new Progress(false, progressed, "it does not answer yet" + memberData);
             }
-            goal = goal.or(cluster::leaderCommitIndex);
-            more |= own.get().raftAppliedIndex() > applied;
-            applied = own.get().raftAppliedIndex();
-            return new Look(
-                    goal.filter(index -> applied >= index).isPresent(),
-                    more,
-                    "it has applied " + applied + " of "
-                            + goal.map(String::valueOf).orElse("an unknown number of") + " entries" + data);
+            targetIndex = targetIndex.or(cluster::leaderCommitIndex);
+            progressed |= localStatus.get().raftAppliedIndex() > appliedIndex;
+            appliedIndex = localStatus.get().raftAppliedIndex();
+            return new Progress(
+                    targetIndex.filter(index -> appliedIndex >= index).isPresent(),
+                    progressed,
+                    "it has applied " + appliedIndex + " of "
+                            + targetIndex.map(String::valueOf).orElse("an unknown number of") + " entries"
+                            + memberData);
         }
     }
 }

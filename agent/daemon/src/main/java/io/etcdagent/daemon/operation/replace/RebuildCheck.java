@@ -51,7 +51,7 @@ public final class RebuildCheck {
      * @param cluster the name with which the operator confirmed it
      */
     @Json
-    public record Parameters(
+    public record RebuildParameters(
             @Nullable String backup, @Nullable String cluster, boolean dryRun) {}
 
     /**
@@ -61,37 +61,37 @@ public final class RebuildCheck {
      * @param appliedIndex 0 if it reported none
      */
     @Json
-    public record BeforeStop(boolean aliveVoter, long revision, long appliedIndex) {}
+    public record PreStopState(boolean aliveVoter, long revision, long appliedIndex) {}
 
-    record Evidence(RebuildContext situation, BeforeStop beforeStop) {
+    record RebuildEvidence(RebuildContext context, PreStopState preStopState) {
 
         /** The highest revision that this node knows the cluster to have reached. */
         long maxRevision() {
-            long ofPeers = situation.peers().stream()
+            long maxPeerRevision = context.peers().stream()
                     .mapToLong(peer -> peer.revision().orElse(0))
                     .max()
                     .orElse(0);
             return Math.max(
-                    Math.max(ofPeers, situation.source().revision()),
-                    situation.local().revision().orElse(0));
+                    Math.max(maxPeerRevision, context.source().revision()),
+                    context.local().revision().orElse(0));
         }
     }
 
     private final Dependencies deps;
-    private final RestoredData restored;
+    private final RestoredData restoredData;
     private final OtherClusters clusters;
     private final Function<ClusterId, HighWater> highWaters;
     private final String probeKey;
 
     RebuildCheck(
             Dependencies deps,
-            RestoredData restored,
-            OtherClusters clusters,
+            RestoredData restoredData,
+            OtherClusters otherClusters,
             Function<ClusterId, HighWater> highWaters,
             String probeKey) {
         this.deps = deps;
-        this.restored = restored;
-        this.clusters = clusters;
+        this.restoredData = restoredData;
+        this.clusters = otherClusters;
         this.highWaters = highWaters;
         this.probeKey = probeKey;
     }
@@ -99,9 +99,10 @@ public final class RebuildCheck {
     /**
      * Asks all members and reads the whole WAL, which can take long.
      *
-     * @param beforeStop empty until the rebuild has stopped etcd
+     * @param preStopState empty until the rebuild has stopped etcd
      */
-    Evidence collect(Parameters parameters, Optional<BeforeStop> beforeStop, Optional<String> damage) {
+    RebuildEvidence collect(
+            RebuildParameters parameters, Optional<PreStopState> preStopState, Optional<String> corruption) {
         Optional<String> backup = Optional.ofNullable(parameters.backup());
         HealthObservation observation = deps.freshLook().get();
         ClusterView cluster = observation.cluster();
@@ -110,14 +111,14 @@ public final class RebuildCheck {
                 .map(list -> highWaters.apply(list.clusterId()))
                 .orElse(HighWater.NONE);
         List<Peer> peers = peers(cluster);
-        BeforeStop local = beforeStop.orElseGet(() -> local(observation));
-        DataSource source = restored.source(backup);
-        DataSource localData = backup.isPresent() ? restored.source(Optional.empty()) : source;
+        PreStopState local = preStopState.orElseGet(() -> capturePreStopState(observation));
+        DataSource source = restoredData.source(backup);
+        DataSource localData = backup.isPresent() ? restoredData.source(Optional.empty()) : source;
         Set<String> memberIds = cluster.members()
                 .map(list ->
                         list.members().stream().map(member -> member.id().hex()).collect(Collectors.toSet()))
                 .orElse(localData.memberIds());
-        boolean sameCluster = isOfCluster(source, memberIds);
+        boolean sameCluster = belongsToCluster(source, memberIds);
 
         // Entries that changed no key leave the consistent index behind. A member's revision shows that there were any.
         long sourceIndex = source.index();
@@ -126,10 +127,10 @@ public final class RebuildCheck {
             sourceIndex = Math.max(sourceIndex, local.appliedIndex());
         }
         WalState walState = new WalState.NotUsed();
-        if (localData.isReadable() && (backup.isEmpty() || isOfCluster(localData, memberIds))) {
+        if (localData.isReadable() && (backup.isEmpty() || belongsToCluster(localData, memberIds))) {
             try {
-                WalWrites wal = restored.readWal();
-                if (isOfCluster(localData, memberIds)) {
+                WalWrites wal = restoredData.readWal();
+                if (belongsToCluster(localData, memberIds)) {
                     clusterIndex = Math.max(clusterIndex, Math.max(wal.commitIndex(), localData.index()));
                 }
                 if (backup.isEmpty()) {
@@ -145,7 +146,7 @@ public final class RebuildCheck {
             }
         }
         long localRevision = Math.max(local.revision(), localData.revision());
-        return new Evidence(
+        return new RebuildEvidence(
                 new RebuildContext(
                         observation,
                         otherClusters.isEmpty() ? Optional.empty() : Optional.of(OtherClusters.describe(otherClusters)),
@@ -154,7 +155,7 @@ public final class RebuildCheck {
                         source,
                         new Lag(sameCluster ? OptionalLong.of(sourceIndex) : OptionalLong.empty(), clusterIndex),
                         walState,
-                        damage,
+                        corruption,
                         new Confirmation(
                                 clusterName(cluster), Optional.ofNullable(parameters.cluster()), parameters.dryRun()),
                         deps.unit().manualCommands()),
@@ -162,23 +163,24 @@ public final class RebuildCheck {
     }
 
     /** A backend file has no cluster ID, but a rebuild gives every member a new ID. */
-    private static boolean isOfCluster(DataSource data, Set<String> memberIds) {
+    private static boolean belongsToCluster(DataSource data, Set<String> memberIds) {
         return memberIds.isEmpty() || !Collections.disjoint(data.memberIds(), memberIds);
     }
 
     /** etcd's default token is the same on every cluster, so it confirms nothing. */
     private String clusterName(ClusterView cluster) {
-        return restored.clusterToken()
+        return restoredData
+                .clusterToken()
                 .or(() -> cluster.members().map(list -> list.clusterId().hex()))
                 .or(() -> deps.configured().get().map(ConfiguredMember::name))
                 .orElse("unknown");
     }
 
-    private BeforeStop local(HealthObservation observation) {
+    private PreStopState capturePreStopState(HealthObservation observation) {
         ClusterView cluster = observation.cluster();
         Optional<MemberObservation> member = cluster.localId().flatMap(cluster::observation);
         Optional<MemberStatus> status = member.flatMap(MemberObservation::status);
-        return new BeforeStop(
+        return new PreStopState(
                 member.map(local -> local.liveness() == Liveness.ALIVE
                                 && !local.member().learner())
                         .orElseGet(() -> cluster.members().isEmpty()
@@ -192,19 +194,19 @@ public final class RebuildCheck {
 
     private List<Peer> peers(ClusterView cluster) {
         if (cluster.members().isEmpty()) {
-            return restored.configuredPeerUrls().stream().map(this::probe).toList();
+            return restoredData.configuredPeerUrls().stream().map(this::probe).toList();
         }
         return cluster.observations().stream()
-                .filter(other ->
-                        !cluster.localId().equals(Optional.of(other.member().id())))
-                .map(other -> new Peer(
-                        other.member().label(),
-                        !other.member().learner(),
-                        other.liveness(),
-                        other.status()
+                .filter(peer ->
+                        !cluster.localId().equals(Optional.of(peer.member().id())))
+                .map(peer -> new Peer(
+                        peer.member().label(),
+                        !peer.member().learner(),
+                        peer.liveness(),
+                        peer.status()
                                 .map(status -> OptionalLong.of(status.raftIndex()))
                                 .orElse(OptionalLong.empty()),
-                        positive(revision(other))))
+                        positive(revision(peer))))
                 .toList();
     }
 

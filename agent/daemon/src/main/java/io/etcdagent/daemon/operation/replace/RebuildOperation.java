@@ -22,10 +22,10 @@ import io.etcdagent.daemon.operation.OperationResult;
 import io.etcdagent.daemon.operation.OperationRun;
 import io.etcdagent.daemon.operation.OperationStoreException;
 import io.etcdagent.daemon.operation.SafeStop;
-import io.etcdagent.daemon.operation.replace.RebuildCheck.BeforeStop;
-import io.etcdagent.daemon.operation.replace.RebuildCheck.Evidence;
-import io.etcdagent.daemon.operation.replace.RebuildCheck.Parameters;
-import io.etcdagent.daemon.operation.replace.RestoredData.Manifest;
+import io.etcdagent.daemon.operation.replace.RebuildCheck.PreStopState;
+import io.etcdagent.daemon.operation.replace.RebuildCheck.RebuildEvidence;
+import io.etcdagent.daemon.operation.replace.RebuildCheck.RebuildParameters;
+import io.etcdagent.daemon.operation.replace.RestoredData.RebuildManifest;
 import io.etcdagent.daemon.time.Deadline;
 import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.protocol.GateView;
@@ -64,41 +64,41 @@ final class RebuildOperation extends Operation {
 
     private static final Logger log = LoggerFactory.getLogger(RebuildOperation.class);
 
-    private static final Duration CALL = Duration.ofSeconds(5);
-    private static final Duration LOOK_AGAIN = Duration.ofMillis(250);
+    private static final Duration CALL_TIMEOUT = Duration.ofSeconds(5);
+    private static final Duration POLL_INTERVAL = Duration.ofMillis(250);
 
-    private static final String RESTART_CLIENTS = "The installed restore program cannot bump the revision (it can since"
+    private static final String NO_BUMP_WARNING = "The installed restore program cannot bump the revision (it can since"
             + " etcd 3.4.27 and 3.5.10), so revisions may repeat: restart every client that watches etcd, such as"
             + " kube-apiserver, all controllers and kubelets, Calico, Vitess and APISIX.";
 
     private final ReplacementProcedure procedure;
     private final RebuildCheck check;
-    private final RestoredData restored;
-    private final OtherClusters clusters;
+    private final RestoredData restoredData;
+    private final OtherClusters otherClusters;
     private final String rebuildKey;
 
     /** Those of the request. A resumed rebuild has them in its manifest. */
-    private final Parameters parameters = new Parameters(
+    private final RebuildParameters parameters = new RebuildParameters(
             run.request().backup(), run.request().cluster(), run.request().dryRun());
 
     /** The backup to restore; empty for the member's own data. */
     private final Optional<String> backup = Optional.ofNullable(parameters.backup());
 
     /** What is wrong with the data; empty also until it is checked. */
-    private Optional<String> damage = Optional.empty();
+    private Optional<String> corruption = Optional.empty();
 
     RebuildOperation(
             OperationRun run,
             ReplacementProcedure procedure,
             RebuildCheck check,
-            RestoredData restored,
-            OtherClusters clusters,
+            RestoredData restoredData,
+            OtherClusters otherClusters,
             String rebuildKey) {
         super(run);
         this.procedure = procedure;
         this.check = check;
-        this.restored = restored;
-        this.clusters = clusters;
+        this.restoredData = restoredData;
+        this.otherClusters = otherClusters;
         this.rebuildKey = rebuildKey;
     }
 
@@ -109,12 +109,12 @@ final class RebuildOperation extends Operation {
             if (!resumed) {
                 prepare();
             }
-            if (!run.checkpoint().hasReachedStart() && !restored.hasRenamed(suffix())) {
+            if (!run.checkpoint().hasReachedStart() && !restoredData.hasRenamed(oldDataSuffix())) {
                 checkBeforeRename();
             }
-            return makeCluster();
+            return createCluster();
         } catch (OperationAbortedException e) {
-            restored.drop();
+            restoredData.deleteStaged();
             OperationResult result = procedure.undo(run, e);
             if (resumed && !result.unfinished()) {
                 // An earlier process of the agent may have armed it.
@@ -126,9 +126,9 @@ final class RebuildOperation extends Operation {
         }
     }
 
-    private static OperationResult unfinished(@Nullable String why) {
+    private static OperationResult unfinished(@Nullable String reason) {
         return OperationResult.unfinished(
-                "the cluster is not rebuilt yet, and this agent keeps trying: " + why, List.of());
+                "the cluster is not rebuilt yet, and this agent keeps trying: " + reason, List.of());
     }
 
     // ---- before anything is changed ----
@@ -136,30 +136,30 @@ final class RebuildOperation extends Operation {
     private void prepare() throws OperationAbortedException, InterruptedException {
         run.enterPhase(Phase.CHECK, "checking the gates");
         checkBackup();
-        Evidence evidence = requireOpenGates(parameters, Optional.empty());
-        evidence.situation().peers().forEach(peer -> run.reportProgress(peer.describe()));
+        RebuildEvidence evidence = requireGates(parameters, Optional.empty());
+        evidence.context().peers().forEach(peer -> run.reportProgress(peer.describe()));
         long revision = 0;
         if (backup.isPresent()) {
             // A backup that cannot be restored must not cost a stop. Restoring can take long, so the quorum may be
             // back.
             revision = restore(evidence);
-            evidence = requireOpenGates(parameters, Optional.empty());
+            evidence = requireGates(parameters, Optional.empty());
         }
         stopEtcd();
         try {
-            List<String> oldFiles = restored.fingerprint();
+            List<String> fingerprint = restoredData.fingerprint();
             if (backup.isEmpty()) {
-                run.callWithHeartbeat("check", () -> damage = restored.damage(backup));
+                run.callWithHeartbeat("check", () -> corruption = restoredData.findCorruption(backup));
                 // Only now is the backend final.
-                evidence = requireOpenGates(parameters, Optional.of(evidence.beforeStop()));
+                evidence = requireGates(parameters, Optional.of(evidence.preStopState()));
                 revision = restore(evidence);
             }
-            restored.writeManifest(new Manifest(
+            restoredData.writeManifest(new RebuildManifest(
                     parameters,
-                    evidence.beforeStop(),
-                    oldFiles,
-                    evidence.situation().source().revision(),
-                    evidence.situation().lag().sourceIndex().orElse(0),
+                    evidence.preStopState(),
+                    fingerprint,
+                    evidence.context().source().revision(),
+                    evidence.context().lag().sourceIndex().orElse(0),
                     revision));
         } catch (IOException e) {
             throw OperationAbortedException.failed(RestoredData.describe(e) + "; " + run.nothingDone());
@@ -169,8 +169,8 @@ final class RebuildOperation extends Operation {
 
     private void checkBackup() throws InterruptedException {
         // The gate data-source reports a backup that cannot be opened.
-        if (backup.isPresent() && restored.source(backup).isReadable()) {
-            run.callWithHeartbeat("check", () -> damage = restored.damage(backup));
+        if (backup.isPresent() && restoredData.source(backup).isReadable()) {
+            run.callWithHeartbeat("check", () -> corruption = restoredData.findCorruption(backup));
         }
     }
 
@@ -188,67 +188,69 @@ final class RebuildOperation extends Operation {
     }
 
     /** Stages the new data, and returns its revision. */
-    private long restore(Evidence evidence) throws OperationAbortedException, InterruptedException {
-        DataSource source = evidence.situation().source();
+    private long restore(RebuildEvidence evidence) throws OperationAbortedException, InterruptedException {
+        DataSource source = evidence.context().source();
         run.reportProgress("restoring " + source.description() + "; " + describeLoss(evidence));
         long bump =
                 RestoredData.targetRevision(evidence.maxRevision(), deps.time().now()) - source.revision();
         AtomicLong revision = new AtomicLong();
         try {
-            run.callWithHeartbeat("restore", () -> revision.set(restored.make(backup, run.id(), bump)));
+            run.callWithHeartbeat("restore", () -> revision.set(restoredData.restore(backup, run.id(), bump)));
         } catch (IOException e) {
             throw OperationAbortedException.failed(e.getMessage() + "; " + run.nothingDone());
         }
         return revision.get();
     }
 
-    private static String describeLoss(Evidence evidence) {
-        long entries = evidence.situation().lag().entries()
-                + (evidence.situation().wal() instanceof WalState.Backlog backlog ? backlog.committed() : 0);
+    private static String describeLoss(RebuildEvidence evidence) {
+        long entries = evidence.context().lag().entries()
+                + (evidence.context().wal() instanceof WalState.Backlog backlog ? backlog.committed() : 0);
         return "everything written later is lost" + (entries == 0 ? "" : ", at least " + entries + " entries");
     }
 
     /** Any amount of time may have passed since the copy was made, and the agent may have been restarted. */
     private void checkBeforeRename()
             throws OperationAbortedException, UnitException, IOException, InterruptedException {
-        Manifest manifest = restored.readManifest()
+        RebuildManifest manifest = restoredData
+                .readManifest()
                 .orElseThrow(() -> OperationAbortedException.failed("the restored data is gone; " + run.nothingDone()));
         requireNoStartSince(manifest);
-        requireOpenGates(manifest.parameters(), Optional.of(manifest.beforeStop()));
+        requireGates(manifest.parameters(), Optional.of(manifest.preStopState()));
         deps.unit().rescueTimer().disarm();
         requireNoStartSince(manifest);
         run.commit();
     }
 
-    private void requireNoStartSince(Manifest manifest) throws OperationAbortedException, UnitException, IOException {
-        if (!deps.unit().state().isDown() || !restored.fingerprint().equals(manifest.oldFiles())) {
+    private void requireNoStartSince(RebuildManifest manifest)
+            throws OperationAbortedException, UnitException, IOException {
+        if (!deps.unit().state().isDown() || !restoredData.fingerprint().equals(manifest.fingerprint())) {
             throw OperationAbortedException.failed(
                     "etcd has run since the new data was made, and may have accepted writes; " + run.nothingDone()
                             + "; see whether a rebuild is still needed: etcd-agentctl health");
         }
     }
 
-    private Evidence requireOpenGates(Parameters requested, Optional<BeforeStop> beforeStop)
+    private RebuildEvidence requireGates(RebuildParameters requested, Optional<PreStopState> preStopState)
             throws OperationAbortedException, InterruptedException {
-        Evidence evidence = collectEvidence(requested, beforeStop);
-        List<GateView> closed = Gate.failed(gates(evidence));
-        if (!closed.isEmpty()) {
+        RebuildEvidence evidence = collectEvidence(requested, preStopState);
+        List<GateView> failedGates = Gate.failed(checkGates(evidence));
+        if (!failedGates.isEmpty()) {
             throw OperationAbortedException.refused(
-                    "the cluster was not rebuilt: blocked by " + Gate.summary(closed), closed);
+                    "the cluster was not rebuilt: blocked by " + Gate.summary(failedGates), failedGates);
         }
         return evidence;
     }
 
-    private Evidence collectEvidence(Parameters requested, Optional<BeforeStop> beforeStop)
+    private RebuildEvidence collectEvidence(RebuildParameters requested, Optional<PreStopState> preStopState)
             throws InterruptedException {
-        CompletableFuture<Evidence> evidence = new CompletableFuture<>();
-        run.callWithHeartbeat("check", () -> evidence.complete(check.collect(requested, beforeStop, damage)));
+        CompletableFuture<RebuildEvidence> evidence = new CompletableFuture<>();
+        run.callWithHeartbeat("check", () -> evidence.complete(check.collect(requested, preStopState, corruption)));
         return evidence.join();
     }
 
-    private List<GateView> gates(Evidence evidence) {
-        List<GateView> gates = new ArrayList<>(
-                Gate.check(RebuildGates.GATES, evidence.situation(), GateCheck.overrides(run.request())));
+    private List<GateView> checkGates(RebuildEvidence evidence) {
+        List<GateView> gates =
+                new ArrayList<>(Gate.check(RebuildGates.GATES, evidence.context(), GateCheck.overrides(run.request())));
         gates.add(NextStartGate.checkReplacement(deps.preflight().get(), OperationKind.REBUILD));
         return gates;
     }
@@ -256,14 +258,14 @@ final class RebuildOperation extends Operation {
     // ---- past the point of no return ----
 
     /** Every step can be repeated, because the agent may have been restarted after any of them. */
-    private OperationResult makeCluster()
+    private OperationResult createCluster()
             throws UnitException, IOException, OperationStoreException, InterruptedException {
         if (!run.checkpoint().hasReachedStart()) {
             // For a moment there is no data, and an etcd that started then would begin a new WAL. A boot may have
             // started it already.
             deps.unit().rescueTimer().disarm();
             deps.unit().stop(SafeStop.STOP_TIMEOUT);
-            restored.putInPlace(suffix());
+            restoredData.install(oldDataSuffix());
             // Armed before the journal is written, which may take long or fail on a bad disk.
             run.timerRenewal().arm();
             run.advanceDurably(Phase.START, "starting etcd as the only member of a new cluster");
@@ -274,15 +276,15 @@ final class RebuildOperation extends Operation {
         Deadline deadline = deps.time().after(deps.verifyTimeout());
         joinNewCluster(deadline);
         run.advance(Phase.VERIFY, "waiting for the start gates");
-        List<GateView> closed = MemberStart.of(run).startAndAwaitHealthy(deadline);
-        if (!closed.isEmpty()) {
+        List<GateView> failedGates = MemberStart.of(run).startAndAwaitHealthy(deadline);
+        if (!failedGates.isEmpty()) {
             return OperationResult.unfinished(
-                    run.node().label() + " is a cluster of its own, but not healthy yet: " + Gate.summary(closed)
+                    run.node().label() + " is a cluster of its own, but not healthy yet: " + Gate.summary(failedGates)
                             + "; this agent keeps trying",
-                    closed);
+                    failedGates);
         }
-        Map<URI, MemberList> others = clusters.scan();
-        Optional<Manifest> manifest = restored.readManifest();
+        Map<URI, MemberList> conflictingClusters = otherClusters.scan();
+        Optional<RebuildManifest> manifest = restoredData.readManifest();
         manifest.ifPresent(this::writeRebuildRecord);
         String outcome = describeOutcome(manifest);
         return run.finish(
@@ -291,9 +293,9 @@ final class RebuildOperation extends Operation {
                     deps.unit().rescueTimer().disarm();
                     deps.unit().joinSettings().clear();
                     removeOldRecord();
-                    restored.drop();
+                    restoredData.deleteStaged();
                 },
-                others.isEmpty()
+                conflictingClusters.isEmpty()
                         ? OperationResult.of(
                                 OperationState.SUCCEEDED,
                                 outcome + " Keep the lost hosts off, or their etcd disabled: together they could serve"
@@ -303,7 +305,8 @@ final class RebuildOperation extends Operation {
                                                 deps.unit().manualCommands().unit()))
                         : OperationResult.of(
                                 OperationState.FAILED,
-                                outcome + " But there is another cluster, " + OtherClusters.describe(others)
+                                outcome + " But there is another cluster, "
+                                        + OtherClusters.describe(conflictingClusters)
                                         + ", and clients may write to both. Decide which one stays, stop etcd on all"
                                         + " hosts of the other, then let them join one at a time: "
                                         + OtherClusters.joinCommand(
@@ -311,34 +314,34 @@ final class RebuildOperation extends Operation {
     }
 
     /** @param manifest empty if the agent was restarted during the final cleanup */
-    private String describeOutcome(Optional<Manifest> manifest) throws IOException {
-        List<Path> kept = restored.kept(suffix());
+    private String describeOutcome(Optional<RebuildManifest> manifest) throws IOException {
+        List<Path> oldData = restoredData.findMovedAside(oldDataSuffix());
         return run.node().label() + " is the first member of the new cluster "
                 + run.node().cluster().hex() + "."
                 + manifest.map(staged -> staged.revision() > staged.sourceRevision()
                                 ? " Its revision was bumped from " + staged.sourceRevision() + " to "
                                         + staged.revision() + ", so watching clients resynchronize without a restart."
-                                : " " + RESTART_CLIENTS)
+                                : " " + NO_BUMP_WARNING)
                         .orElse("")
-                + (kept.isEmpty()
+                + (oldData.isEmpty()
                         ? ""
-                        : kept.stream()
+                        : oldData.stream()
                                 .map(Path::toString)
                                 .collect(Collectors.joining(", ", " The old data is kept in ", ".")));
     }
 
     /** A failure, for example because of a restored NOSPACE alarm, only costs joining nodes their comparison. */
-    private void writeRebuildRecord(Manifest manifest) {
+    private void writeRebuildRecord(RebuildManifest manifest) {
         RebuildRecord record =
                 new RebuildRecord(run.node().cluster().hex(), manifest.sourceRevision(), manifest.sourceIndex());
         try {
-            deps.localMember().commit(Transaction.begin().put(rebuildKey, VersionedJson.write(record)), CALL);
+            deps.localMember().commit(Transaction.begin().put(rebuildKey, VersionedJson.write(record)), CALL_TIMEOUT);
         } catch (EtcdException e) {
             log.warn("cannot write {}: {}", rebuildKey, e.getMessage());
         }
     }
 
-    private String suffix() {
+    private String oldDataSuffix() {
         return "removed-" + run.id();
     }
 
@@ -347,17 +350,17 @@ final class RebuildOperation extends Operation {
         while (true) {
             try {
                 EtcdConnection member = deps.localMember();
-                member.linearizableRead(CALL);
-                MemberList members = member.members(CALL);
-                run.setMember(members.clusterId(), member.status(CALL).memberId());
-                clusters.moveTo(members);
+                member.linearizableRead(CALL_TIMEOUT);
+                MemberList members = member.members(CALL_TIMEOUT);
+                run.setMember(members.clusterId(), member.status(CALL_TIMEOUT).memberId());
+                otherClusters.moveTo(members);
                 return;
             } catch (EtcdException e) {
                 if (deadline.isExpired()) {
                     throw new IOException("etcd does not serve: " + e.getMessage(), e);
                 }
             }
-            run.sleep(LOOK_AGAIN);
+            run.sleep(POLL_INTERVAL);
         }
     }
 
@@ -366,13 +369,13 @@ final class RebuildOperation extends Operation {
      * it.
      */
     private void removeOldRecord() throws CoordinationException {
-        Optional<DisruptionRecord.StoredDisruption> old = deps.record()
+        Optional<DisruptionRecord.StoredDisruption> stale = deps.record()
                 .read()
                 .filter(standing -> !standing.disruption()
                         .clusterId()
                         .equals(run.node().cluster().hex()));
-        if (old.isPresent()) {
-            deps.record().clear(old.get().token());
+        if (stale.isPresent()) {
+            deps.record().clear(stale.get().token());
         }
     }
 
@@ -382,30 +385,30 @@ final class RebuildOperation extends Operation {
     @Override
     protected OperationResult dryRun() {
         try {
-            return plan();
+            return reportPlan();
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
             return OperationResult.of(OperationState.CANCELED, "dry run: interrupted");
         }
     }
 
-    private OperationResult plan() throws InterruptedException {
+    private OperationResult reportPlan() throws InterruptedException {
         OperationEvents events = run.events();
         events.enterPhase(Phase.CHECK, "checking the gates for a dry run");
         checkBackup();
-        Evidence evidence = collectEvidence(parameters, Optional.empty());
-        evidence.situation().peers().forEach(peer -> events.reportProgress(peer.describe()));
-        List<GateView> gates = gates(evidence);
+        RebuildEvidence evidence = collectEvidence(parameters, Optional.empty());
+        evidence.context().peers().forEach(peer -> events.reportProgress(peer.describe()));
+        List<GateView> gates = checkGates(evidence);
         if (Gate.failed(gates).isEmpty()) {
             events.enterPhase(
                     Phase.STOP,
-                    "would stop etcd and restore "
-                            + evidence.situation().source().description() + "; " + describeLoss(evidence));
+                    "would stop etcd and restore " + evidence.context().source().description() + "; "
+                            + describeLoss(evidence));
             try {
                 events.reportProgress(
-                        restored.canBumpRevision()
+                        restoredData.canBumpRevision()
                                 ? "would bump the revision and mark it compacted, so that watching clients resynchronize"
-                                : RESTART_CLIENTS);
+                                : NO_BUMP_WARNING);
             } catch (IOException e) {
                 return OperationResult.of(OperationState.FAILED, "dry run: " + e.getMessage(), gates);
             }

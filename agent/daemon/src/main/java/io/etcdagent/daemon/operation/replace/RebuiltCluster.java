@@ -40,7 +40,7 @@ final class RebuiltCluster {
      * Whether this node is no member of the cluster, and has no data of it. This also recognizes a rebuilt cluster that
      * the agent belongs to already, because it had lost its own state.
      */
-    boolean excludesLocalNode(ClusterView cluster) {
+    boolean isLocalNodeExcluded(ClusterView cluster) {
         if (cluster.members().isEmpty() || cluster.isListStale()) {
             return false;
         }
@@ -49,12 +49,12 @@ final class RebuiltCluster {
                         .get()
                         .filter(configured -> configured.findIn(list) instanceof Membership.Removed)
                         .isPresent()
-                && (hasForeignData(cluster)
+                && (hasDataOfOtherCluster(cluster)
                         || (restoredData.localClusterId().isEmpty()
                                 && readRecord(cluster).isPresent()));
     }
 
-    private boolean hasForeignData(ClusterView cluster) {
+    private boolean hasDataOfOtherCluster(ClusterView cluster) {
         Optional<ClusterId> local = restoredData.localClusterId();
         return local.isPresent() && !local.equals(cluster.members().map(MemberList::clusterId));
     }
@@ -63,8 +63,8 @@ final class RebuiltCluster {
      * However intact the local data is, the new cluster cannot use it. Without a record, no rebuild has made that cluster,
      * so nobody has accepted the loss of this data: it may be an old snapshot that was restored by hand.
      */
-    FailureCause cause(ClusterView cluster) {
-        if (readRecord(cluster).isEmpty() && hasForeignData(cluster)) {
+    FailureCause failureCause(ClusterView cluster) {
+        if (readRecord(cluster).isEmpty() && hasDataOfOtherCluster(cluster)) {
             return new FailureCause.OperatorDecision(
                     DiagnosisId.CLUSTER_REPLACED.wireName(),
                     "Cluster " + cluster.members().orElseThrow().clusterId().hex()
@@ -85,7 +85,7 @@ final class RebuiltCluster {
     Optional<String> newerDataWarning(ClusterView cluster) {
 
         DataSource local = restoredData.source(Optional.empty());
-        if (!local.isReadable() || !hasForeignData(cluster)) {
+        if (!local.isReadable() || !hasDataOfOtherCluster(cluster)) {
             return Optional.empty();
         }
         Optional<RebuildRecord> record = readRecord(cluster);

@@ -109,7 +109,7 @@ final class RecoverGateCheck implements OperationGates {
                         recordState,
                         deps.configured().get(),
                         joinBlocker(),
-                        memberData.state(deadId, maxDbSize),
+                        memberData.check(deadId, maxDbSize),
                         cause,
                         deps.unit().manualCommands()),
                 GateCheck.overrides(request)));
@@ -130,8 +130,8 @@ final class RecoverGateCheck implements OperationGates {
     }
 
     private FailureCause diagnose(HealthObservation observation) {
-        if (rebuiltCluster.excludesLocalNode(observation.cluster())) {
-            return rebuiltCluster.cause(observation.cluster());
+        if (rebuiltCluster.isLocalNodeExcluded(observation.cluster())) {
+            return rebuiltCluster.failureCause(observation.cluster());
         }
         DiagnosisReport report = deps.diagnosis().apply(observation);
         return report.findings().isEmpty()

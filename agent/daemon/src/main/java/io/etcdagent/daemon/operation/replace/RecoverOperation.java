@@ -44,12 +44,12 @@ final class RecoverOperation extends Operation {
      * How soon after the rescue timer was armed the point of no return must be passed. Stopping etcd may take half of
      * that.
      */
-    private static final Duration REPLACE_WITHIN = Duration.ofMinutes(3);
+    private static final Duration COMMIT_TIMEOUT = Duration.ofMinutes(3);
 
     /**
      * The gates that must be open before the member is removed, regardless of the lock and of why the member is dead.
      */
-    private static final Set<GateId> NEEDED_FOR_REMOVAL =
+    private static final Set<GateId> REMOVAL_GATES =
             Set.of(GateId.CLUSTER_REACHABLE, GateId.QUORUM_WITHOUT_ME, GateId.NO_LEARNER_JOINING, GateId.ONE_LEADER);
 
     private final ReplacementProcedure procedure;
@@ -57,7 +57,7 @@ final class RecoverOperation extends Operation {
     private final SafeStop stop;
     private final MemberReplacement replacement;
     private final MemberData memberData;
-    private final OtherClusters clusters;
+    private final OtherClusters otherClusters;
     private final RebuiltCluster rebuiltCluster;
 
     RecoverOperation(
@@ -66,7 +66,7 @@ final class RecoverOperation extends Operation {
             RecoverGateCheck gateCheck,
             MemberReplacement replacement,
             MemberData memberData,
-            OtherClusters clusters,
+            OtherClusters otherClusters,
             RebuiltCluster rebuiltCluster) {
         super(run);
         this.procedure = procedure;
@@ -74,7 +74,7 @@ final class RecoverOperation extends Operation {
         this.stop = new SafeStop(run, gateCheck);
         this.replacement = replacement;
         this.memberData = memberData;
-        this.clusters = clusters;
+        this.otherClusters = otherClusters;
         this.rebuiltCluster = rebuiltCluster;
     }
 
@@ -94,7 +94,7 @@ final class RecoverOperation extends Operation {
             stop.acquireLock();
             stop.awaitGates();
             ClusterView cluster = deps.cluster();
-            Optional<String> warning = previousCluster.isPresent() || rebuiltCluster.excludesLocalNode(cluster)
+            Optional<String> warning = previousCluster.isPresent() || rebuiltCluster.isLocalNodeExcluded(cluster)
                     ? rebuiltCluster.newerDataWarning(cluster)
                     : Optional.empty();
             warning.ifPresent(run::reportProgress);
@@ -102,23 +102,23 @@ final class RecoverOperation extends Operation {
             writeOrReuseRecord();
             if (!run.wasKeptDown()) {
                 // Not armed if somebody stopped etcd on purpose, because the timer would start it if this agent died.
-                stop.armRescueTimer(REPLACE_WITHIN);
+                stop.armRescueTimer(COMMIT_TIMEOUT);
             }
             run.recordInvocationId();
             run.enterPhase(Phase.STOP, "making sure that the dead etcd stays down");
             stop.recheck();
-            keepEtcdDown();
+            stopEtcd();
             ReplacementPlan plan = plan();
             // If the member was alive after all, it has just been stopped, so the gates are checked again.
             stop.recheckAndCommit();
-            OperationResult result = replacement.begin(plan);
+            OperationResult result = replacement.start(plan);
             return warning.map(result::withDetail).orElse(result);
         } catch (OperationAbortedException e) {
             OperationResult result = procedure.undo(run, e);
             stop.releaseLock();
             if (!result.unfinished()) {
                 // Otherwise crash recovery still has to remove the record from the rebuilt cluster.
-                previousCluster.ifPresent(clusters::moveTo);
+                previousCluster.ifPresent(otherClusters::moveTo);
             }
             return result;
         } finally {
@@ -135,20 +135,21 @@ final class RecoverOperation extends Operation {
      */
     private Optional<MemberList> followRebuiltCluster() throws OperationAbortedException {
 
-        Optional<MemberList> rebuilt = clusters.findRebuiltCluster();
+        Optional<MemberList> rebuilt = otherClusters.findRebuiltCluster();
         if (rebuilt.isEmpty()) {
             return Optional.empty();
         }
-        ClusterView preview = clusters.preview(rebuilt.get());
-        FailureCause cause = rebuiltCluster.cause(preview);
-        List<GateView> closed = Gate.failed(gateCheck.beforeJoining(run.request(), preview, cause));
-        if (!closed.isEmpty()) {
-            throw OperationAbortedException.refused(run.nothingDone() + ": blocked by " + Gate.summary(closed), closed);
+        ClusterView preview = otherClusters.preview(rebuilt.get());
+        FailureCause cause = rebuiltCluster.failureCause(preview);
+        List<GateView> failedGates = Gate.failed(gateCheck.beforeJoining(run.request(), preview, cause));
+        if (!failedGates.isEmpty()) {
+            throw OperationAbortedException.refused(
+                    run.nothingDone() + ": blocked by " + Gate.summary(failedGates), failedGates);
         }
         Optional<MemberList> previous = deps.cluster().members();
         gateCheck.setFailureCause(cause);
         run.reportProgress("joining cluster " + rebuilt.get().clusterId().hex());
-        clusters.moveTo(rebuilt.get());
+        otherClusters.moveTo(rebuilt.get());
         procedure.localNode().ifPresent(node -> run.setMember(node.cluster(), node.member()));
         return previous;
     }
@@ -158,16 +159,16 @@ final class RecoverOperation extends Operation {
         run.enterPhase(Phase.SNAPSHOT, "taking a snapshot of a healthy member");
         ClusterView cluster = deps.cluster();
         MemberObservation source = cluster.observations().stream()
-                .filter(seen -> !seen.member().learner() && cluster.isHealthy(seen.member()))
+                .filter(observation -> !observation.member().learner() && cluster.isHealthy(observation.member()))
                 .min(Comparator.comparing(MemberObservation::isLeader))
                 .orElseThrow(() -> OperationAbortedException.failed(
                         "there is no healthy member to take a snapshot from; nothing was changed"));
         String label = source.member().label();
         try {
-            VerifiedSnapshot taken = memberData.takeSnapshot(
+            VerifiedSnapshot snapshot = memberData.takeSnapshot(
                     deps.connections().get(source.endpoint().orElseThrow()), run.id(), run.events()::recordHeartbeat);
-            run.reportProgress("the snapshot of " + label + ", " + FileSize.format(taken.bytes()) + ", SHA-256 "
-                    + taken.sha256() + ", is verified and saved: " + taken.path());
+            run.reportProgress("the snapshot of " + label + ", " + FileSize.format(snapshot.bytes()) + ", SHA-256 "
+                    + snapshot.sha256() + ", is verified and saved: " + snapshot.path());
         } catch (SnapshotException e) {
             throw OperationAbortedException.failed(
                     "no snapshot of " + label + " could be taken, so nothing was changed: " + e.getMessage());
@@ -176,23 +177,23 @@ final class RecoverOperation extends Operation {
 
     /** If an earlier operation left a record of this member, that record stays until the point of no return. */
     private void writeOrReuseRecord() throws OperationAbortedException {
-        Optional<Disruption> earlier;
+        Optional<Disruption> existing;
         try {
-            earlier = run.findRecord();
+            existing = run.findRecord();
         } catch (CoordinationException e) {
             throw OperationAbortedException.failed(e.getMessage() + "; nothing was changed");
         }
-        if (earlier.isPresent()) {
+        if (existing.isPresent()) {
             run.enterPhase(
                     Phase.RECORD,
                     "reusing the disruption record of this member: "
-                            + earlier.get().describe());
+                            + existing.get().describe());
         } else {
             stop.writeRecord();
         }
     }
 
-    private void keepEtcdDown() throws OperationAbortedException {
+    private void stopEtcd() throws OperationAbortedException {
         try {
             deps.unit().stop(SafeStop.STOP_TIMEOUT);
         } catch (UnitException e) {
@@ -230,8 +231,8 @@ final class RecoverOperation extends Operation {
             return OperationResult.unfinished(
                     "the replacement waits for its disruption record: " + e.getMessage(), List.of());
         }
-        Optional<OperationResult> obstacle = phase == Phase.REMOVE ? obstacleToRemoval() : Optional.empty();
-        return obstacle.isPresent() ? obstacle.get() : replacement.goOn();
+        Optional<OperationResult> blocked = phase == Phase.REMOVE ? recheckRemoval() : Optional.empty();
+        return blocked.isPresent() ? blocked.get() : replacement.resume();
     }
 
     /**
@@ -241,7 +242,7 @@ final class RecoverOperation extends Operation {
      *
      * @return how the recovery ends for now; empty if it can continue
      */
-    private Optional<OperationResult> obstacleToRemoval() {
+    private Optional<OperationResult> recheckRemoval() {
         ClusterView cluster = deps.cluster();
         if (cluster.members().isEmpty() || cluster.isListStale()) {
             // Without a confirmed member list, the member might seem to be removed already.
@@ -256,24 +257,24 @@ final class RecoverOperation extends Operation {
         // This counts even if its disk is known to have been rolled back, because the good disk may have been restored
         // since.
         if (cluster.isServing(dead.get())) {
-            String words = label + " is healthy again, because somebody started it; it is not replaced";
+            String message = label + " is healthy again, because somebody started it; it is not replaced";
             try {
                 procedure.cleanUp(run.checkpoint());
-                return Optional.of(OperationResult.of(OperationState.FAILED, words));
+                return Optional.of(OperationResult.of(OperationState.FAILED, message));
             } catch (CoordinationException | OperationStoreException e) {
                 return Optional.of(
-                        OperationResult.unfinished(words + "; cleanup failed: " + e.getMessage(), List.of()));
+                        OperationResult.unfinished(message + "; cleanup failed: " + e.getMessage(), List.of()));
             }
         }
-        List<GateView> closed = Gate.failed(gateCheck.dryRun(run.request())).stream()
-                .filter(gate -> NEEDED_FOR_REMOVAL.stream().anyMatch(gate::is))
+        List<GateView> failedGates = Gate.failed(gateCheck.dryRun(run.request())).stream()
+                .filter(gate -> REMOVAL_GATES.stream().anyMatch(gate::is))
                 .toList();
-        return closed.isEmpty()
+        return failedGates.isEmpty()
                 ? Optional.empty()
                 : Optional.of(OperationResult.unfinished(
-                        "the removal of " + label + " is blocked by " + Gate.summary(closed)
+                        "the removal of " + label + " is blocked by " + Gate.summary(failedGates)
                                 + "; this agent continues when that is fixed",
-                        closed));
+                        failedGates));
     }
 
     // ---- dry run ----
@@ -282,14 +283,14 @@ final class RecoverOperation extends Operation {
     @Override
     protected OperationResult dryRun() {
         run.events().enterPhase(Phase.CHECK, "checking the gates for a dry run");
-        Optional<MemberList> rebuilt = clusters.findRebuiltCluster();
+        Optional<MemberList> rebuilt = otherClusters.findRebuiltCluster();
         List<GateView> gates;
         ClusterView cluster;
         if (rebuilt.isPresent()) {
-            cluster = clusters.preview(rebuilt.get());
+            cluster = otherClusters.preview(rebuilt.get());
             run.reportProgress("would join the rebuilt cluster "
                     + rebuilt.get().clusterId().hex());
-            gates = gateCheck.beforeJoining(run.request(), cluster, rebuiltCluster.cause(cluster));
+            gates = gateCheck.beforeJoining(run.request(), cluster, rebuiltCluster.failureCause(cluster));
         } else {
             gates = gateCheck.dryRun(run.request());
             cluster = deps.cluster();
@@ -297,13 +298,13 @@ final class RecoverOperation extends Operation {
         deps.configured()
                 .get()
                 .filter(configured -> cluster.members().isPresent())
-                .ifPresent(configured -> tellPlan(new ReplacementContext(configured, cluster)));
+                .ifPresent(configured -> reportPlan(new ReplacementContext(configured, cluster)));
         return dryRunResult(gates);
     }
 
-    private void tellPlan(ReplacementContext situation) {
+    private void reportPlan(ReplacementContext context) {
         OperationEvents events = run.events();
-        ReplacementPlan plan = situation.plan();
+        ReplacementPlan plan = context.plan();
         plan.removed()
                 .ifPresent(dead -> events.enterPhase(
                         Phase.REMOVE,
@@ -312,19 +313,20 @@ final class RecoverOperation extends Operation {
         events.enterPhase(
                 Phase.ADD,
                 plan.added()
-                        .map(left -> "would join as member " + left.hex() + ", which was added but never joined")
-                        .orElseGet(() -> "would add " + situation.configured().name() + " as a new "
-                                + (situation.learners()
+                        .map(memberId ->
+                                "would join as member " + memberId.hex() + ", which was added but never joined")
+                        .orElseGet(() -> "would add " + context.configured().name() + " as a new "
+                                + (context.supportsLearners()
                                         ? "learner"
                                         : "voter, because this version of etcd has no learners")));
-        List<Member> down = situation.votersBlockingAdd(plan);
-        if (!down.isEmpty()) {
+        List<Member> downVoters = context.votersBlockingAdd(plan);
+        if (!downVoters.isEmpty()) {
             events.reportProgress(
                     "etcd before 3.5.30 and 3.6.11 adds no member while a voter is down; the recovery would then wait for "
-                            + down.stream().map(Member::label).collect(Collectors.joining(", ")));
+                            + downVoters.stream().map(Member::label).collect(Collectors.joining(", ")));
         }
-        events.enterPhase(Phase.START, "would start etcd without data, to join: " + situation.initialCluster());
-        if (situation.learners()) {
+        events.enterPhase(Phase.START, "would start etcd without data, to join: " + context.initialCluster());
+        if (context.supportsLearners()) {
             events.enterPhase(
                     Phase.PROMOTE,
                     plan.staysLearner()

@@ -101,7 +101,7 @@ public final class RecoverProcedure extends ReplacementProcedure {
             return Optional.of(new PendingWork.MemberUnhealthy("recovery " + checkpoint.operationId()
                     + " waits for a quorum; if that is lost for good, see: etcd-agentctl rebuild --dry-run; for its"
                     + " --backup there is a snapshot from before the recovery: "
-                    + memberData.snapshot(checkpoint.operationId())));
+                    + memberData.snapshotPath(checkpoint.operationId())));
         }
         return suspension(checkpoint, cluster);
     }

@@ -32,24 +32,24 @@ record ReplacementContext(ConfiguredMember configured, ClusterView cluster) {
     ReplacementPlan plan() {
         Optional<Member> entry = entry();
         String id = entry.map(Member::id).map(MemberId::hex).orElse(null);
-        return entry.filter(this::usable).isPresent()
+        return entry.filter(this::isReusable).isPresent()
                 ? new ReplacementPlan(null, id, false)
                 : new ReplacementPlan(id, null, entry.filter(Member::learner).isPresent());
     }
 
-    private boolean usable(Member left) {
-        return !left.isStarted() && (left.learner() || !learners());
+    private boolean isReusable(Member member) {
+        return !member.isStarted() && (member.learner() || !supportsLearners());
     }
 
     /** Whether every member that answers knows learners; an older one would add a voter. */
-    boolean learners() {
+    boolean supportsLearners() {
         List<Optional<EtcdVersion>> versions = cluster.statuses()
                 .map(MemberStatus::version)
                 .map(EtcdVersion::parse)
                 .toList();
         return !versions.isEmpty()
                 && versions.stream()
-                        .allMatch(version -> version.filter(known -> known.compareTo(LEARNERS_SINCE) >= 0)
+                        .allMatch(version -> version.filter(parsed -> parsed.compareTo(LEARNERS_SINCE) >= 0)
                                 .isPresent());
     }
 
@@ -77,12 +77,12 @@ record ReplacementContext(ConfiguredMember configured, ClusterView cluster) {
     }
 
     /** The member to remove, while it is still on the member list. */
-    Optional<Member> stillListed(ReplacementPlan plan) {
+    Optional<Member> memberToRemove(ReplacementPlan plan) {
         return plan.removed().flatMap(cluster::find);
     }
 
     /** Whether somebody removed the member that was added for this node. */
-    boolean newMemberWasRemoved(ReplacementPlan plan) {
+    boolean wasNewMemberRemoved(ReplacementPlan plan) {
         return cluster.members().isPresent()
                 && plan.added().isPresent()
                 && cluster.find(plan.added().get()).isEmpty();
@@ -94,25 +94,26 @@ record ReplacementContext(ConfiguredMember configured, ClusterView cluster) {
      * the same name as one member. So members without a unique name are listed by ID.
      */
     String initialCluster() {
-        List<Member> others = cluster.members().map(MemberList::members).orElse(List.of()).stream()
+        List<Member> peers = cluster.members().map(MemberList::members).orElse(List.of()).stream()
                 .filter(member -> member.peerUrls().stream().noneMatch(configured.peerUrls()::contains))
                 .toList();
-        Stream<String> told = others.stream().flatMap(member -> urls(nameAmong(others, member), member.peerUrls()));
-        return Stream.concat(told, urls(configured.name(), configured.peerUrls()))
+        Stream<String> peerEntries =
+                peers.stream().flatMap(member -> formatEntries(uniqueName(peers, member), member.peerUrls()));
+        return Stream.concat(peerEntries, formatEntries(configured.name(), configured.peerUrls()))
                 .collect(Collectors.joining(","));
     }
 
-    private String nameAmong(List<Member> others, Member member) {
+    private String uniqueName(List<Member> peers, Member member) {
         boolean unique = member.isStarted()
                 && !member.name().equals(configured.name())
-                && others.stream()
-                                .filter(other -> other.name().equals(member.name()))
+                && peers.stream()
+                                .filter(peer -> peer.name().equals(member.name()))
                                 .count()
                         == 1;
         return unique ? member.name() : member.id().hex();
     }
 
-    private static Stream<String> urls(String name, List<URI> urls) {
+    private static Stream<String> formatEntries(String name, List<URI> urls) {
         return urls.stream().map(url -> name + "=" + url);
     }
 }

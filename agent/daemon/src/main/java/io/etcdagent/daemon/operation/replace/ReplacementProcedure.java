@@ -59,7 +59,7 @@ abstract class ReplacementProcedure implements ResumableProcedure {
     @Override
     public void cleanUp(OperationCheckpoint checkpoint) throws CoordinationException, OperationStoreException {
         Optional<DisruptionRecord.StoredDisruption> stored = readDisruption();
-        restoredData.drop();
+        restoredData.deleteStaged();
         if (checkpoint.phase().compareTo(Phase.ARM_TIMER) >= 0) {
             try {
                 deps.unit().rescueTimer().disarm();

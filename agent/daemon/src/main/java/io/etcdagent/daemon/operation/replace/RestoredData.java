@@ -53,15 +53,15 @@ public final class RestoredData {
     private static final Logger log = LoggerFactory.getLogger(RestoredData.class);
 
     /** For 8 GiB, the largest database that etcd is made for, on a slow disk. */
-    private static final Duration RESTORE_WITHIN = Duration.ofHours(1);
+    private static final Duration RESTORE_TIMEOUT = Duration.ofHours(1);
 
     /**
      * A directory in the data directory, which etcd ignores. The agent deletes it, so no operator must use this name.
      */
-    private static final String MADE = "restored-by-etcd-agent";
+    private static final String STAGING_NAME = "restored-by-etcd-agent";
 
     /** The file in that directory that says what was staged. Without it, nothing is put in place. */
-    private static final String MANIFEST = "manifest.json";
+    private static final String MANIFEST_NAME = "manifest.json";
 
     private static final Duration HELP_TIMEOUT = Duration.ofSeconds(30);
 
@@ -77,42 +77,42 @@ public final class RestoredData {
     /**
      * What a restarted agent needs to continue a rebuild.
      *
-     * @param oldFiles the {@linkplain #fingerprint fingerprint} of the member's data once etcd was down
+     * @param fingerprint the {@linkplain #fingerprint fingerprint} of the member's data once etcd was down
      * @param sourceRevision the revision before the bump
      * @param sourceIndex the last raft entry of the old cluster that the source covers
      * @param revision the revision at which the new cluster starts
      */
     @Json
-    public record Manifest(
-            RebuildCheck.Parameters parameters,
-            RebuildCheck.BeforeStop beforeStop,
-            List<String> oldFiles,
+    public record RebuildManifest(
+            RebuildCheck.RebuildParameters parameters,
+            RebuildCheck.PreStopState preStopState,
+            List<String> fingerprint,
             long sourceRevision,
             long sourceIndex,
             long revision) {}
 
     private final Optional<LocalMember> member;
-    private final Path backups;
-    private final List<Path> programs;
+    private final Path backupDirectory;
+    private final List<Path> programDirectories;
 
     /**
      * Changes nothing yet.
      *
      * @param member etcd's settings; empty if they are not known
-     * @param backups where the backups of this node are
-     * @param programs the directories that may have etcd's programs, the first choice first
+     * @param backupDirectory where the backups of this node are
+     * @param programDirectories the directories that may have etcd's programs, the first choice first
      */
-    public RestoredData(Optional<LocalMember> member, Path backups, List<Path> programs) {
+    public RestoredData(Optional<LocalMember> member, Path backupDirectory, List<Path> programDirectories) {
         this.member = member;
-        this.backups = backups;
-        this.programs = List.copyOf(programs);
+        this.backupDirectory = backupDirectory;
+        this.programDirectories = List.copyOf(programDirectories);
     }
 
     // ---- the source ----
 
     /** The token that the cluster was given when it was created; empty if that is etcd's default. */
     Optional<String> clusterToken() {
-        return member.flatMap(known -> known.settings().get("initial-cluster-token"))
+        return member.flatMap(local -> local.settings().get("initial-cluster-token"))
                 .map(SourcedValue::value)
                 .filter(token -> !token.isEmpty() && !token.equals("etcd-cluster"));
     }
@@ -141,12 +141,12 @@ public final class RestoredData {
     }
 
     private Path walDirectory() throws IOException {
-        return known().walDirectory().orElse(directory().resolve("member/wal"));
+        return requireMember().walDirectory().orElse(dataDirectory().resolve("member/wal"));
     }
 
     /** Size and modification time of the member's backend and WAL. Every start of etcd on them changes the result. */
     List<String> fingerprint() throws IOException {
-        List<Path> files = new ArrayList<>(List.of(file(Optional.empty())));
+        List<Path> files = new ArrayList<>(List.of(sourceFile(Optional.empty())));
         if (Files.isDirectory(walDirectory())) {
             for (String segment : MemberFiles.segments(walDirectory())) {
                 files.add(walDirectory().resolve(segment));
@@ -168,7 +168,7 @@ public final class RestoredData {
      */
     DataSource source(Optional<String> backup) {
         try {
-            Path file = file(backup);
+            Path file = sourceFile(backup);
             KeyStore.Info info = KeyStore.read(file, KeyStore::info).value();
             List<StoredMember> members =
                     KeyStore.read(file, KeyStore::members).value().members();
@@ -183,7 +183,7 @@ public final class RestoredData {
                     info.revision(),
                     index,
                     members.stream().map(StoredMember::id).collect(Collectors.toSet()),
-                    obstacle(info));
+                    findBlocker(info));
         } catch (IOException | CorruptionException e) {
             return DataSource.unreadable("There is no usable data: " + describe(e) + "."
                     + (backup.isPresent() && e instanceof FileSystemException
@@ -194,9 +194,9 @@ public final class RestoredData {
     }
 
     /** What is wrong with that data; empty if nothing is. All of it is read, which can take long. */
-    Optional<String> damage(Optional<String> backup) {
+    Optional<String> findCorruption(Optional<String> backup) {
         try {
-            return KeyStore.read(file(backup), KeyStore::check).value().corruptions().stream()
+            return KeyStore.read(sourceFile(backup), KeyStore::check).value().corruptions().stream()
                     .findFirst()
                     .map(Corruption::toString);
         } catch (CorruptionException e) {
@@ -206,26 +206,30 @@ public final class RestoredData {
         }
     }
 
-    private Path file(Optional<String> backup) throws IOException {
-        return backup.isPresent() ? backups.resolve(backup.get()) : directory().resolve("member/snap/db");
+    private Path sourceFile(Optional<String> backup) throws IOException {
+        return backup.isPresent()
+                ? backupDirectory.resolve(backup.get())
+                : dataDirectory().resolve("member/snap/db");
     }
 
     static String describe(Exception failure) {
         return failure instanceof NoSuchFileException missing
                 ? missing.getFile() + " does not exist"
-                : failure instanceof AccessDeniedException closed
-                        ? closed.getFile() + " cannot be read"
+                : failure instanceof AccessDeniedException denied
+                        ? denied.getFile() + " cannot be read"
                         : String.valueOf(failure.getMessage());
     }
 
-    private Optional<String> obstacle(KeyStore.Info info) throws IOException {
+    private Optional<String> findBlocker(KeyStore.Info info) throws IOException {
         // Only etcd 3.6 and newer write a storage version, and their etcdctl cannot restore snapshots.
-        boolean onlyEtcdutl = info.storageVersion().isPresent();
-        if (program().filter(found -> !onlyEtcdutl || found.endsWith("etcdutl")).isEmpty()) {
+        boolean requiresEtcdutl = info.storageVersion().isPresent();
+        if (findProgram()
+                .filter(program -> !requiresEtcdutl || program.endsWith("etcdutl"))
+                .isEmpty()) {
             return Optional.of("The program that restores snapshots, etcdutl (before etcd 3.5: etcdctl), is not in the"
                     + " agent's PATH: install it, or copy it to /usr/local/bin.");
         }
-        DataDirectory data = new DataDirectory(directory(), known().walDirectory());
+        DataDirectory data = new DataDirectory(dataDirectory(), requireMember().walDirectory());
         try {
             data.plan("0", Instant.EPOCH);
         } catch (IOException e) {
@@ -233,22 +237,22 @@ public final class RestoredData {
         }
         long needed = info.fileBytes() + MemberData.MARGIN_BYTES;
         long free = data.usableSpace();
-        return free >= needed || Files.exists(directory().resolve(MADE))
+        return free >= needed || Files.exists(dataDirectory().resolve(STAGING_NAME))
                 ? Optional.empty()
                 : Optional.of("The new data needs " + FileSize.format(needed) + " next to the old, which is kept, and "
-                        + FileSize.format(free) + " is free in " + directory() + ".");
+                        + FileSize.format(free) + " is free in " + dataDirectory() + ".");
     }
 
     /** Since etcd 3.6 only etcdutl restores snapshots; before 3.5 it did not exist. */
-    private Optional<Path> program() {
+    private Optional<Path> findProgram() {
         return Stream.of("etcdutl", "etcdctl")
-                .flatMap(name -> programs.stream().map(place -> place.resolve(name)))
+                .flatMap(name -> programDirectories.stream().map(directory -> directory.resolve(name)))
                 .filter(Files::isExecutable)
                 .findFirst();
     }
 
-    private Path directory() throws IOException {
-        return member.map(known -> known.settings().dataDirectory())
+    private Path dataDirectory() throws IOException {
+        return member.map(local -> local.settings().dataDirectory())
                 .filter(SourcedValue::certain)
                 .map(SourcedValue::value)
                 .orElseThrow(() ->
@@ -259,12 +263,12 @@ public final class RestoredData {
 
     /** This node as the only member, {@code name=url,...}. */
     private String initialCluster() throws IOException {
-        LocalMember own = known();
-        String name = own.settings().name().value();
-        return own.peerUrls().stream().map(url -> name + "=" + url).collect(Collectors.joining(","));
+        LocalMember local = requireMember();
+        String name = local.settings().name().value();
+        return local.peerUrls().stream().map(url -> name + "=" + url).collect(Collectors.joining(","));
     }
 
-    private LocalMember known() throws IOException {
+    private LocalMember requireMember() throws IOException {
         return member.orElseThrow(() -> new IOException("it is not known how etcd is set up on this host"));
     }
 
@@ -284,15 +288,15 @@ public final class RestoredData {
      * The revision at which a new cluster starts. It follows the clock, because a fixed bump repeats revisions if the
      * same backup is restored twice, and every record of the first time may be lost with the disks.
      *
-     * @param maxKnown the highest revision that the old cluster is known to have reached
+     * @param maxRevision the highest revision that the old cluster is known to have reached
      */
-    static long targetRevision(long maxKnown, Instant now) {
-        long byClock = Duration.between(REVISION_EPOCH, now).toMillis() * REVISIONS_PER_MILLISECOND;
-        return byClock > Math.max(maxKnown, FALLBACK_BUMP) ? byClock : maxKnown + FALLBACK_BUMP;
+    static long targetRevision(long maxRevision, Instant now) {
+        long clockRevision = Duration.between(REVISION_EPOCH, now).toMillis() * REVISIONS_PER_MILLISECOND;
+        return clockRevision > Math.max(maxRevision, FALLBACK_BUMP) ? clockRevision : maxRevision + FALLBACK_BUMP;
     }
 
     private List<String> restoreCommand() throws IOException {
-        Path program = program().orElseThrow(() -> new IOException("neither etcdutl nor etcdctl is installed"));
+        Path program = findProgram().orElseThrow(() -> new IOException("neither etcdutl nor etcdctl is installed"));
         return new ArrayList<>(List.of("env", "ETCDCTL_API=3", program.toString(), "snapshot", "restore"));
     }
 
@@ -305,29 +309,29 @@ public final class RestoredData {
      * @return the revision of the new data
      * @throws IOException with a message for operators
      */
-    long make(Optional<String> backup, String token, long bump) throws IOException {
-        drop();
-        Path file = file(backup);
-        List<String> words = restoreCommand();
-        words.addAll(List.of(
+    long restore(Optional<String> backup, String token, long bump) throws IOException {
+        deleteStaged();
+        Path file = sourceFile(backup);
+        List<String> argv = restoreCommand();
+        argv.addAll(List.of(
                 file.toString(),
                 // A member's own database has no such hash, and all of the data was just checked.
                 "--skip-hash-check=true",
-                "--name=" + known().settings().name().value(),
+                "--name=" + requireMember().settings().name().value(),
                 "--initial-cluster=" + initialCluster(),
                 "--initial-cluster-token=" + token,
                 "--initial-advertise-peer-urls="
-                        + known().peerUrls().stream().map(URI::toString).collect(Collectors.joining(",")),
-                "--data-dir=" + directory().resolve(MADE)));
-        ownLog().ifPresent(wal -> words.add("--wal-dir=" + madeFor(wal)));
+                        + requireMember().peerUrls().stream().map(URI::toString).collect(Collectors.joining(",")),
+                "--data-dir=" + dataDirectory().resolve(STAGING_NAME)));
+        separateWalDirectory().ifPresent(wal -> argv.add("--wal-dir=" + walStagingDirectory(wal)));
         if (canBumpRevision()) {
             // A client that resumes a watch then gets an error and reads everything again, instead of missing events.
-            words.addAll(List.of("--bump-revision=" + bump, "--mark-compacted"));
+            argv.addAll(List.of("--bump-revision=" + bump, "--mark-compacted"));
         }
-        Path backend = directory().resolve(MADE).resolve("member/snap/db");
-        Command.Result result = new Command(words, RESTORE_WITHIN).run();
+        Path database = dataDirectory().resolve(STAGING_NAME).resolve("member/snap/db");
+        Command.Result result = new Command(argv, RESTORE_TIMEOUT).run();
         // Moving the old data aside cannot be undone, so the new data must exist before that.
-        if (!result.succeeded() || !Files.exists(backend)) {
+        if (!result.succeeded() || !Files.exists(database)) {
             throw new IOException(file + " could not be restored: "
                     + result.stderr()
                             .lines()
@@ -336,66 +340,66 @@ public final class RestoredData {
                             .orElse("exit status " + result.exit()));
         }
         try {
-            return KeyStore.read(backend, KeyStore::info).value().revision();
+            return KeyStore.read(database, KeyStore::info).value().revision();
         } catch (CorruptionException e) {
             throw new IOException("the data restored from " + file + " is unreadable: " + e.getMessage(), e);
         }
     }
 
     /** Marks the new data as complete. */
-    void writeManifest(Manifest manifest) throws IOException {
+    void writeManifest(RebuildManifest manifest) throws IOException {
         manifestFile().write(VersionedJson.write(manifest));
-        AtomicFile.syncParent(directory().resolve(MADE));
+        AtomicFile.syncParent(dataDirectory().resolve(STAGING_NAME));
     }
 
     /** Empty if no complete data was made, or if it was dropped. */
-    Optional<Manifest> readManifest() throws IOException {
+    Optional<RebuildManifest> readManifest() throws IOException {
         AtomicFile file = manifestFile();
         Optional<String> json = file.read();
         try {
             return json.isEmpty()
                     ? Optional.empty()
                     : Optional.of(VersionedJson.read(
-                            json.get(), Manifest.class, file.path().toString()));
+                            json.get(), RebuildManifest.class, file.path().toString()));
         } catch (CoordinationException e) {
             throw new IOException(e.getMessage(), e);
         }
     }
 
     private AtomicFile manifestFile() throws IOException {
-        return new AtomicFile(directory().resolve(MADE).resolve(MANIFEST));
+        return new AtomicFile(dataDirectory().resolve(STAGING_NAME).resolve(MANIFEST_NAME));
     }
 
     /** The directory of the member's WAL, if it is not in the data directory. */
-    private Optional<Path> ownLog() throws IOException {
-        Path data = directory().resolve("member");
-        return known().walDirectory().filter(wal -> !wal.startsWith(data));
+    private Optional<Path> separateWalDirectory() throws IOException {
+        Path data = dataDirectory().resolve("member");
+        return requireMember().walDirectory().filter(wal -> !wal.startsWith(data));
     }
 
-    private static Path madeFor(Path wal) {
-        return wal.resolveSibling(wal.getFileName() + "." + MADE);
+    private static Path walStagingDirectory(Path wal) {
+        return wal.resolveSibling(wal.getFileName() + "." + STAGING_NAME);
     }
 
     /** Deletes restored data that is not needed. */
-    void drop() {
+    void deleteStaged() {
         try {
             // First, so that partly deleted data is never taken for data that is partly in place.
             manifestFile().remove();
-            delete(directory().resolve(MADE));
-            Optional<Path> wal = ownLog();
+            deleteRecursively(dataDirectory().resolve(STAGING_NAME));
+            Optional<Path> wal = separateWalDirectory();
             if (wal.isPresent()) {
-                delete(madeFor(wal.get()));
+                deleteRecursively(walStagingDirectory(wal.get()));
             }
         } catch (IOException e) {
             log.warn("data that was restored and is not needed could not be deleted: {}", e.toString());
         }
     }
 
-    private static void delete(Path made) throws IOException {
-        if (!Files.exists(made)) {
+    private static void deleteRecursively(Path directory) throws IOException {
+        if (!Files.exists(directory)) {
             return;
         }
-        try (Stream<Path> files = Files.walk(made)) {
+        try (Stream<Path> files = Files.walk(directory)) {
             for (Path file : files.sorted(Comparator.reverseOrder()).toList()) {
                 Files.delete(file);
             }
@@ -410,19 +414,19 @@ public final class RestoredData {
      *
      * @param suffix for the names of the old data
      */
-    void putInPlace(String suffix) throws IOException {
-        Map<Path, Path> places = destinations();
-        for (Map.Entry<Path, Path> each : places.entrySet()) {
-            Path place = each.getValue();
+    void install(String suffix) throws IOException {
+        Map<Path, Path> moves = destinations();
+        for (Map.Entry<Path, Path> move : moves.entrySet()) {
+            Path destination = move.getValue();
             // An etcd that was started in between may have left something too.
-            if (Files.exists(each.getKey()) && Files.exists(place, LinkOption.NOFOLLOW_LINKS)) {
-                log.info("moved {} to {}", place, new AtomicFile(place).moveAside(suffix));
+            if (Files.exists(move.getKey()) && Files.exists(destination, LinkOption.NOFOLLOW_LINKS)) {
+                log.info("moved {} to {}", destination, new AtomicFile(destination).moveAside(suffix));
             }
         }
-        for (Map.Entry<Path, Path> each : places.entrySet()) {
-            if (Files.exists(each.getKey())) {
-                Files.move(each.getKey(), each.getValue(), StandardCopyOption.ATOMIC_MOVE);
-                AtomicFile.syncParent(each.getValue());
+        for (Map.Entry<Path, Path> move : moves.entrySet()) {
+            if (Files.exists(move.getKey())) {
+                Files.move(move.getKey(), move.getValue(), StandardCopyOption.ATOMIC_MOVE);
+                AtomicFile.syncParent(move.getValue());
             }
         }
     }
@@ -431,29 +435,30 @@ public final class RestoredData {
     private Map<Path, Path> destinations() throws IOException {
         Map<Path, Path> destinations = new LinkedHashMap<>();
         destinations.put(
-                directory().resolve(MADE).resolve("member"), directory().resolve("member"));
-        ownLog().ifPresent(wal -> destinations.put(madeFor(wal), wal));
+                dataDirectory().resolve(STAGING_NAME).resolve("member"),
+                dataDirectory().resolve("member"));
+        separateWalDirectory().ifPresent(wal -> destinations.put(walStagingDirectory(wal), wal));
         return destinations;
     }
 
-    /** Whether {@link #putInPlace} has renamed anything yet. That is the point of no return of a rebuild. */
+    /** Whether {@link #install} has renamed anything yet. That is the point of no return of a rebuild. */
     boolean hasRenamed(String suffix) throws IOException {
-        return !kept(suffix).isEmpty()
+        return !findMovedAside(suffix).isEmpty()
                 || (readManifest().isPresent()
                         && destinations().keySet().stream().anyMatch(Files::notExists));
     }
 
     /** What was moved aside; nothing if the member had no data. */
-    List<Path> kept(String suffix) throws IOException {
-        List<Path> kept = new ArrayList<>();
+    List<Path> findMovedAside(String suffix) throws IOException {
+        List<Path> paths = new ArrayList<>();
         for (Path destination : destinations().values()) {
             String prefix = destination.getFileName() + "." + suffix + "-";
             for (int number = 1;
                     Files.exists(destination.resolveSibling(prefix + number), LinkOption.NOFOLLOW_LINKS);
                     number++) {
-                kept.add(destination.resolveSibling(prefix + number));
+                paths.add(destination.resolveSibling(prefix + number));
             }
         }
-        return kept;
+        return paths;
     }
 }

@@ -54,8 +54,8 @@ public record RollbackAcceptance(
         // The first check after a restart of etcd only learns which cluster answers at each address.
         deps.cluster();
         ClusterView cluster = deps.cluster();
-        MemberList restored =
-                restoredCluster(cluster, force, deps.unit().manualCommands().unit());
+        MemberList restored = selectRestoredCluster(
+                cluster, force, deps.unit().manualCommands().unit());
         boolean hasNewId = cluster.clusterMismatch().isPresent();
         try {
             Map<Member, EtcdConnection> serving = servingVoters(restored, cluster);
@@ -95,7 +95,8 @@ public record RollbackAcceptance(
     }
 
     /** The cluster to accept: the only live one, and one that this node's etcd does not contradict. */
-    static MemberList restoredCluster(ClusterView cluster, boolean force, String unit) throws RequestRefusedException {
+    static MemberList selectRestoredCluster(ClusterView cluster, boolean force, String unit)
+            throws RequestRefusedException {
         Optional<OtherCluster> replacement = cluster.replacement();
         Optional<OtherClusters.Conflict> conflict = OtherClusters.conflict(cluster, unit);
         if (replacement.isEmpty() && conflict.isPresent()) {
@@ -111,9 +112,9 @@ public record RollbackAcceptance(
         }
         int quorum = cluster.members().orElseThrow().quorum();
         List<Member> alive = previousVoters(cluster, liveness -> liveness == Liveness.ALIVE);
-        List<Member> notDead = previousVoters(cluster, liveness -> liveness != Liveness.DEAD);
-        if (alive.size() >= quorum || (notDead.size() >= quorum && !force)) {
-            throw refused("The previous cluster may still have a quorum on " + names(notDead)
+        List<Member> possiblyAlive = previousVoters(cluster, liveness -> liveness != Liveness.DEAD);
+        if (alive.size() >= quorum || (possiblyAlive.size() >= quorum && !force)) {
+            throw refused("The previous cluster may still have a quorum on " + names(possiblyAlive)
                     + ". Stop etcd there and try again"
                     + (alive.size() >= quorum ? "" : "; if those hosts are permanently gone, add --force"));
         }
@@ -146,14 +147,14 @@ public record RollbackAcceptance(
             urls.addAll(member.clientUrls());
             urls.stream()
                     .map(deps.connections()::get)
-                    .filter(connection -> serves(connection, member, restored))
+                    .filter(connection -> isServing(connection, member, restored))
                     .findFirst()
                     .ifPresent(connection -> serving.put(member, connection));
         }
         return serving;
     }
 
-    private static boolean serves(EtcdConnection connection, Member member, MemberList restored) {
+    private static boolean isServing(EtcdConnection connection, Member member, MemberList restored) {
         try {
             MemberStatus status = connection.status(PROBE_TIMEOUT);
             connection.linearizableRead(PROBE_TIMEOUT);
@@ -192,10 +193,10 @@ public record RollbackAcceptance(
                             hash -> new ArrayList<>())
                     .add(entry.getKey());
         }
-        boolean differs =
+        boolean mismatch =
                 byHash.keySet().stream().map(KvHash::compactRevision).distinct().count() < byHash.size();
         String groups = byHash.values().stream().map(RollbackAcceptance::names).collect(Collectors.joining(" / "));
-        if (differs) {
+        if (mismatch) {
             throw refused(
                     "The members have different data at revision " + revision + ": " + groups + ". " + SAME_SNAPSHOT);
         }

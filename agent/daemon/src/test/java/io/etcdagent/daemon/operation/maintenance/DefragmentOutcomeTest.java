@@ -4,7 +4,7 @@ import static io.etcdagent.daemon.operation.EngineFixture.NODE;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import io.etcdagent.daemon.operation.maintenance.DefragmentOperation.Outcome;
+import io.etcdagent.daemon.operation.maintenance.DefragmentOperation.DefragmentOutcome;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.OperationView.DbSizeChange;
 import java.util.Optional;
@@ -27,8 +27,8 @@ class DefragmentOutcomeTest {
                 "      | timed out | FAILED    | is now an unknown size; once the cause is fixed, try again"
             })
     void whatEtcdSaysIsDoneIsDoneAndWithoutItsAnswerASmallerFileProvesIt(
-            @Nullable Long after, String problem, OperationState state, String words) {
-        Outcome outcome = new Outcome(40_960, Optional.ofNullable(after), problem);
+            @Nullable Long after, String error, OperationState state, String expectedText) {
+        DefragmentOutcome outcome = new DefragmentOutcome(40_960, Optional.ofNullable(after), error);
 
         assertEquals(state, outcome.state());
         assertEquals(
@@ -36,6 +36,6 @@ class DefragmentOutcomeTest {
                         .filter(size -> state == OperationState.SUCCEEDED)
                         .map(size -> new DbSizeChange(40_960, size)),
                 outcome.space());
-        assertTrue(outcome.words(NODE).contains(words), outcome.words(NODE));
+        assertTrue(outcome.message(NODE).contains(expectedText), outcome.message(NODE));
     }
 }

@@ -19,80 +19,80 @@ class CatchUpTest {
 
     @Test
     void itIsThereWhenItHasAppliedWhatTheLeaderHadCommittedAtFirst() {
-        assertFalse(look(leader(100), Seen.learner(2, 99)).done());
+        assertFalse(update(leader(100), Seen.learner(2, 99)).done());
         // Later writes do not move the goal.
-        assertFalse(look(leader(5_000), Seen.learner(2, 99)).done());
-        assertTrue(look(leader(9_000), Seen.learner(2, 100)).done());
+        assertFalse(update(leader(5_000), Seen.learner(2, 99)).done());
+        assertTrue(update(leader(9_000), Seen.learner(2, 100)).done());
     }
 
     @Test
     void theGoalIsThatOfTheFirstLookAtWhichItAnswers() {
-        look(leader(10), Seen.silent(2));
+        update(leader(10), Seen.silent(2));
 
-        assertFalse(look(leader(1_000), Seen.learner(2, 10)).done());
-        assertFalse(look(leader(1_000), Seen.learner(2, 999)).done());
-        assertTrue(look(leader(2_000), Seen.learner(2, 1_000)).done());
+        assertFalse(update(leader(1_000), Seen.learner(2, 10)).done());
+        assertFalse(update(leader(1_000), Seen.learner(2, 999)).done());
+        assertTrue(update(leader(2_000), Seen.learner(2, 1_000)).done());
     }
 
     @Test
     void withoutALeaderNothingIsKnownToBeEnough() {
-        CatchUp.Look look = look(Seen.silent(1), Seen.voter(3, 100), Seen.learner(2, 100));
-        assertFalse(look.done());
-        assertTrue(look.words().contains("100 of an unknown number of entries"), look.words());
+        CatchUp.Progress progress = update(Seen.silent(1), Seen.voter(3, 100), Seen.learner(2, 100));
+        assertFalse(progress.done());
+        assertTrue(progress.message().contains("100 of an unknown number of entries"), progress.message());
 
-        assertFalse(look(leader(200), Seen.learner(2, 199)).done());
-        assertTrue(look(leader(200), Seen.learner(2, 200)).done());
+        assertFalse(update(leader(200), Seen.learner(2, 199)).done());
+        assertTrue(update(leader(200), Seen.learner(2, 200)).done());
     }
 
     @Test
     void whoAnswersInItsPlaceIsNotIt() {
-        CatchUp.Look look = look(leader(100), answeredBy(Seen.learner(2, 100), Seen.learner(3, 100)));
+        CatchUp.Progress progress = update(leader(100), withStatusFrom(Seen.learner(2, 100), Seen.learner(3, 100)));
 
-        assertFalse(look.done());
-        assertTrue(look.words().startsWith("it does not answer yet"), look.words());
+        assertFalse(progress.done());
+        assertTrue(progress.message().startsWith("it does not answer yet"), progress.message());
     }
 
     @Test
     void beforeItAnswersMoreDataThanEverIsGettingOn() {
-        assertTrue(look(1_000, leader(100), Seen.silent(2)).progressed());
+        assertTrue(update(1_000, leader(100), Seen.silent(2)).progressed());
         for (long size : new long[] {1_000, 10, 1_000}) {
-            assertFalse(look(size, leader(100), Seen.silent(2)).progressed());
+            assertFalse(update(size, leader(100), Seen.silent(2)).progressed());
         }
-        assertTrue(look(1_001, leader(100), Seen.silent(2)).progressed());
+        assertTrue(update(1_001, leader(100), Seen.silent(2)).progressed());
     }
 
     @Test
     void moreAppliedEntriesAreGettingOn() {
-        assertTrue(look(1_000, leader(100), Seen.learner(2, 10)).progressed());
-        assertFalse(look(1_000, leader(200), Seen.learner(2, 10)).progressed());
-        assertTrue(look(1_000, leader(200), Seen.learner(2, 11)).progressed());
+        assertTrue(update(1_000, leader(100), Seen.learner(2, 10)).progressed());
+        assertFalse(update(1_000, leader(200), Seen.learner(2, 10)).progressed());
+        assertTrue(update(1_000, leader(200), Seen.learner(2, 11)).progressed());
     }
 
     @Test
     void howFarItIsIsTold() {
         assertEquals(
                 "it does not answer yet; it has 2.0 MiB of data",
-                look(2 << 20, leader(100), Seen.silent(2)).words());
+                update(2 << 20, leader(100), Seen.silent(2)).message());
         assertEquals(
                 "it has applied 40 of 100 entries; it has 2.0 MiB of data",
-                look(2 << 20, leader(100), Seen.learner(2, 40)).words());
+                update(2 << 20, leader(100), Seen.learner(2, 40)).message());
     }
 
-    private CatchUp.Look look(MemberObservation... seen) {
-        return look(0, seen);
+    private CatchUp.Progress update(MemberObservation... observations) {
+        return update(0, observations);
     }
 
-    private CatchUp.Look look(long bytes, MemberObservation... seen) {
-        ClusterView cluster = Seen.by(2, seen);
-        return catchUp.look(cluster, bytes);
+    private CatchUp.Progress update(long bytes, MemberObservation... observations) {
+        ClusterView cluster = Seen.by(2, observations);
+        return catchUp.update(cluster, bytes);
     }
 
     private static MemberObservation leader(long committed) {
         return Seen.voter(1, committed);
     }
 
-    private static MemberObservation answeredBy(MemberObservation asked, MemberObservation answers) {
-        Optional<MemberStatus> status = answers.status();
-        return new MemberObservation(asked.member(), asked.endpoint(), status, Optional.empty(), Optional.empty());
+    private static MemberObservation withStatusFrom(MemberObservation target, MemberObservation responder) {
+        Optional<MemberStatus> status = responder.status();
+        return new MemberObservation(target.member(), target.endpoint(), status, Optional.empty(), Optional.empty());
     }
 }

@@ -28,34 +28,35 @@ import org.junit.jupiter.api.io.TempDir;
 class MemberDataTest {
 
     private static final long MIB = 1L << 20;
-    private static final Instant AT = Instant.parse("2026-11-27T03:00:00Z");
-    private static final Time TIME = new TestTime(System::nanoTime, () -> AT);
-    private static final String DEAD = "8000000000000001";
+    private static final Instant TIMESTAMP = Instant.parse("2026-11-27T03:00:00Z");
+    private static final Time TIME = new TestTime(System::nanoTime, () -> TIMESTAMP);
+    private static final String DEAD_ID = "8000000000000001";
 
     @TempDir
     Path directory;
 
     @Test
     void dataAndSnapshotOnOneFileSystemMustFitBoth() throws IOException {
-        member();
+        createMemberFiles();
 
-        DataState.Movable movable = movable(local().state(DEAD, 400 * MIB));
+        DataState.Movable movable = assertMovable(memberData().check(DEAD_ID, 400 * MIB));
 
         assertEquals((400 + 100 + 256 + 400) * MIB, movable.required());
         assertEquals((400 + 16) * MIB, movable.snapshotRequired());
         assertTrue(movable.free() > 0);
         assertTrue(movable.snapshotFree() > 0);
         // Other processes write there, too, so the free space changes all the time.
-        assertTrue(known().isOnSameDevice(directory));
+        assertTrue(dataDirectory().isOnSameDevice(directory));
     }
 
     @Test
     void onTwoFileSystemsEachMustFitItsOwn() throws IOException {
-        Path memory = Path.of("/dev/shm");
-        assumeTrue(Files.isDirectory(memory) && device(memory) != device(directory), "there are two");
-        member();
+        Path tmpfs = Path.of("/dev/shm");
+        assumeTrue(Files.isDirectory(tmpfs) && device(tmpfs) != device(directory), "there are two");
+        createMemberFiles();
 
-        DataState.Movable movable = movable(new MemberData(Optional.of(known()), memory, TIME).state(DEAD, 400 * MIB));
+        DataState.Movable movable =
+                assertMovable(new MemberData(Optional.of(dataDirectory()), tmpfs, TIME).check(DEAD_ID, 400 * MIB));
 
         assertEquals((400 + 100 + 256) * MIB, movable.required());
         assertEquals((400 + 16) * MIB, movable.snapshotRequired());
@@ -63,12 +64,13 @@ class MemberDataTest {
 
     @Test
     void whereItWouldGoIsTold() throws IOException {
-        assertEquals("no data", movable(local().state(DEAD, 0)).description());
-        member();
+        assertEquals("no data", assertMovable(memberData().check(DEAD_ID, 0)).description());
+        createMemberFiles();
 
         assertEquals(
-                data().resolve("member") + " to " + data().resolve("member.removed-" + DEAD + "-20261127T030000Z"),
-                movable(local().state(DEAD, 0)).description());
+                dataPath().resolve("member") + " to "
+                        + dataPath().resolve("member.removed-" + DEAD_ID + "-20261127T030000Z"),
+                assertMovable(memberData().check(DEAD_ID, 0)).description());
     }
 
     @Test
@@ -79,41 +81,44 @@ class MemberDataTest {
                 directory,
                 TIME);
 
-        DataState.Immovable immovable = assertInstanceOf(DataState.Immovable.class, nested.state(DEAD, 0));
+        DataState.Immovable immovable = assertInstanceOf(DataState.Immovable.class, nested.check(DEAD_ID, 0));
         assertTrue(immovable.reason().contains("is inside that of the WAL"), immovable.reason());
         assertTrue(immovable.remedy().contains("etcd-agentctl recover --dry-run"), immovable.remedy());
-        IOException refused = assertThrows(IOException.class, () -> nested.moveAside(DEAD, AT));
-        assertTrue(String.valueOf(refused.getMessage()).contains("is inside that of the WAL"), refused.toString());
+        IOException exception = assertThrows(IOException.class, () -> nested.moveAside(DEAD_ID, TIMESTAMP));
+        assertTrue(String.valueOf(exception.getMessage()).contains("is inside that of the WAL"), exception.toString());
     }
 
     @Test
     void whereRoomOrDirectoryAreNotKnownNothingIsDone() throws IOException {
-        MemberData unread = new MemberData(Optional.of(known()), directory.resolve("none"), TIME);
-        DataState.Immovable full = assertInstanceOf(DataState.Immovable.class, unread.state(DEAD, 0));
-        assertTrue(full.reason().contains("could not be read"), full.reason());
+        MemberData missingStateDirectory =
+                new MemberData(Optional.of(dataDirectory()), directory.resolve("none"), TIME);
+        DataState.Immovable unreadable =
+                assertInstanceOf(DataState.Immovable.class, missingStateDirectory.check(DEAD_ID, 0));
+        assertTrue(unreadable.reason().contains("could not be read"), unreadable.reason());
 
-        MemberData unknown = new MemberData(Optional.empty(), directory, TIME);
-        DataState.Immovable immovable = assertInstanceOf(DataState.Immovable.class, unknown.state(DEAD, 0));
+        MemberData withoutDataDirectory = new MemberData(Optional.empty(), directory, TIME);
+        DataState.Immovable immovable =
+                assertInstanceOf(DataState.Immovable.class, withoutDataDirectory.check(DEAD_ID, 0));
         assertTrue(immovable.remedy().contains("etcd-agent --check-config"), immovable.remedy());
-        assertThrows(IOException.class, () -> unknown.moveAside(DEAD, AT));
-        assertEquals(List.of(), unknown.kept(DEAD, AT));
-        assertEquals(0, unknown.bytes());
+        assertThrows(IOException.class, () -> withoutDataDirectory.moveAside(DEAD_ID, TIMESTAMP));
+        assertEquals(List.of(), withoutDataDirectory.findMovedAside(DEAD_ID, TIMESTAMP));
+        assertEquals(0, withoutDataDirectory.sizeBytes());
     }
 
     @Test
     void whatWasMovedIsKeptAndFoundAgainByMemberAndTime() throws IOException {
-        assertEquals(List.of(), local().moveAside(DEAD, AT));
-        member();
-        Path kept = data().resolve("member.removed-" + DEAD + "-20261127T030000Z");
-        assertEquals(List.of(), local().kept(DEAD, AT));
+        assertEquals(List.of(), memberData().moveAside(DEAD_ID, TIMESTAMP));
+        createMemberFiles();
+        Path oldData = dataPath().resolve("member.removed-" + DEAD_ID + "-20261127T030000Z");
+        assertEquals(List.of(), memberData().findMovedAside(DEAD_ID, TIMESTAMP));
 
-        assertEquals(List.of(kept), local().moveAside(DEAD, AT));
-        assertEquals(List.of(kept), local().moveAside(DEAD, AT), "done already");
+        assertEquals(List.of(oldData), memberData().moveAside(DEAD_ID, TIMESTAMP));
+        assertEquals(List.of(oldData), memberData().moveAside(DEAD_ID, TIMESTAMP), "done already");
 
-        assertEquals("a database", Files.readString(kept.resolve("snap/db")));
-        assertEquals(List.of(kept), local().kept(DEAD, AT));
-        assertEquals(List.of(), local().kept(DEAD, AT.plusSeconds(1)));
-        assertEquals(List.of(), local().kept("8000000000000002", AT));
+        assertEquals("a database", Files.readString(oldData.resolve("snap/db")));
+        assertEquals(List.of(oldData), memberData().findMovedAside(DEAD_ID, TIMESTAMP));
+        assertEquals(List.of(), memberData().findMovedAside(DEAD_ID, TIMESTAMP.plusSeconds(1)));
+        assertEquals(List.of(), memberData().findMovedAside("8000000000000002", TIMESTAMP));
     }
 
     /** Tested with a real shell, because operators paste the command into one. */
@@ -142,11 +147,11 @@ class MemberDataTest {
                 "ü",
                 "-rf");
 
-        String command = MemberData.deletion(names.stream().map(Path::of).toList());
+        String command = MemberData.deleteCommand(names.stream().map(Path::of).toList());
 
         assertTrue(command.startsWith("rm -r -- "), command);
-        String asTaken = command.replaceFirst("rm -r --", "printf '<%s>'");
-        assertEquals("<" + String.join("><", names) + ">", Commands.run(List.of("sh", "-c", asTaken)));
+        String printCommand = command.replaceFirst("rm -r --", "printf '<%s>'");
+        assertEquals("<" + String.join("><", names) + ">", Commands.run(List.of("sh", "-c", printCommand)));
     }
 
     /** Incomplete snapshots are as large as the data, and nobody would ever look for them. */
@@ -158,32 +163,33 @@ class MemberDataTest {
         try (TestConnections connections = TestConnections.plain()) {
             assertThrows(
                     SnapshotException.class,
-                    () -> local().takeSnapshot(connections.get(URI.create("http://127.0.0.1:1")), "now", () -> {}));
+                    () -> memberData()
+                            .takeSnapshot(connections.get(URI.create("http://127.0.0.1:1")), "now", () -> {}));
         }
 
         assertEquals(Set.of("earlier.db"), FileTree.of(snapshots).names());
     }
 
-    private MemberData local() {
-        return new MemberData(Optional.of(known()), directory, TIME);
+    private MemberData memberData() {
+        return new MemberData(Optional.of(dataDirectory()), directory, TIME);
     }
 
-    private DataDirectory known() {
-        return new DataDirectory(data(), Optional.empty());
+    private DataDirectory dataDirectory() {
+        return new DataDirectory(dataPath(), Optional.empty());
     }
 
-    private Path data() {
+    private Path dataPath() {
         return directory.resolve("data");
     }
 
-    private void member() throws IOException {
-        Path snap = data().resolve("member/snap");
+    private void createMemberFiles() throws IOException {
+        Path snap = dataPath().resolve("member/snap");
         Files.createDirectories(snap);
         Files.writeString(snap.resolve("db"), "a database");
     }
 
-    private static DataState.Movable movable(DataState standing) {
-        return assertInstanceOf(DataState.Movable.class, standing);
+    private static DataState.Movable assertMovable(DataState state) {
+        return assertInstanceOf(DataState.Movable.class, state);
     }
 
     private static long device(Path path) throws IOException {

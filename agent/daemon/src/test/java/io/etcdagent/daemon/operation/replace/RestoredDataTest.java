@@ -7,9 +7,9 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.discovery.EtcdSettings;
 import io.etcdagent.daemon.discovery.LocalMember;
-import io.etcdagent.daemon.operation.replace.RebuildCheck.BeforeStop;
-import io.etcdagent.daemon.operation.replace.RebuildCheck.Parameters;
-import io.etcdagent.daemon.operation.replace.RestoredData.Manifest;
+import io.etcdagent.daemon.operation.replace.RebuildCheck.PreStopState;
+import io.etcdagent.daemon.operation.replace.RebuildCheck.RebuildParameters;
+import io.etcdagent.daemon.operation.replace.RestoredData.RebuildManifest;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -25,14 +25,14 @@ import org.junit.jupiter.api.io.TempDir;
 /** Tests how the restored data is put in place. AgentsRebuildClusterIT has etcd's own program restore it. */
 class RestoredDataTest {
 
-    private static final String ASIDE = "removed-op-1";
+    private static final String SUFFIX = "removed-op-1";
 
     @TempDir
     Path directory;
 
     private final Map<String, String> settings = new HashMap<>();
 
-    private RestoredData data() {
+    private RestoredData restoredData() {
         settings.put("data-dir", directory.resolve("data").toString());
         settings.put("name", "m1");
         settings.put("initial-advertise-peer-urls", "http://127.0.0.1:2380");
@@ -61,43 +61,45 @@ class RestoredDataTest {
         write("data/member/db", "old");
         write("data/restored-by-etcd-agent/member/db", "new");
 
-        data().putInPlace(ASIDE);
-        data().putInPlace(ASIDE);
+        restoredData().install(SUFFIX);
+        restoredData().install(SUFFIX);
 
         assertEquals("new", read("data/member/db"));
         assertEquals("old", read("data/member.removed-op-1-1/db"));
-        assertEquals(List.of(directory.resolve("data/member.removed-op-1-1")), data().kept(ASIDE));
+        assertEquals(
+                List.of(directory.resolve("data/member.removed-op-1-1")),
+                restoredData().findMovedAside(SUFFIX));
     }
 
     @Test
     void thePointOfNoReturnIsTheFirstRenameEvenWithoutOldData() throws IOException {
         write("data/restored-by-etcd-agent/member/db", "new");
-        Manifest manifest =
-                new Manifest(new Parameters(null, "c", false), new BeforeStop(true, 1, 2), List.of(), 3, 4, 5);
-        data().writeManifest(manifest);
-        assertEquals(Optional.of(manifest), data().readManifest());
-        assertFalse(data().hasRenamed(ASIDE));
+        RebuildManifest manifest = new RebuildManifest(
+                new RebuildParameters(null, "c", false), new PreStopState(true, 1, 2), List.of(), 3, 4, 5);
+        restoredData().writeManifest(manifest);
+        assertEquals(Optional.of(manifest), restoredData().readManifest());
+        assertFalse(restoredData().hasRenamed(SUFFIX));
 
-        data().putInPlace(ASIDE);
-        assertTrue(data().hasRenamed(ASIDE));
-        assertEquals(List.of(), data().kept(ASIDE));
+        restoredData().install(SUFFIX);
+        assertTrue(restoredData().hasRenamed(SUFFIX));
+        assertEquals(List.of(), restoredData().findMovedAside(SUFFIX));
 
-        data().drop();
-        assertFalse(data().hasRenamed(ASIDE), "dropped data is not data in place");
+        restoredData().deleteStaged();
+        assertFalse(restoredData().hasRenamed(SUFFIX), "dropped data is not data in place");
     }
 
     @Test
     void theFingerprintShowsThatEtcdHasCreatedOrWrittenData() throws IOException {
-        List<String> none = data().fingerprint();
+        List<String> withoutData = restoredData().fingerprint();
         write("data/member/wal/0000000000000000-0000000000000000.wal", "log");
         write("data/member/snap/db", "old");
-        List<String> old = data().fingerprint();
-        assertEquals(old, data().fingerprint());
+        List<String> withData = restoredData().fingerprint();
+        assertEquals(withData, restoredData().fingerprint());
 
         Files.setLastModifiedTime(directory.resolve("data/member/snap/db"), FileTime.fromMillis(1));
 
-        assertNotEquals(none, old);
-        assertNotEquals(old, data().fingerprint());
+        assertNotEquals(withoutData, withData);
+        assertNotEquals(withData, restoredData().fingerprint());
     }
 
     @Test
@@ -115,10 +117,10 @@ class RestoredDataTest {
     @Test
     void etcdsDefaultTokenNamesNoCluster() {
         settings.put("initial-cluster-token", "etcd-cluster");
-        assertEquals(Optional.empty(), data().clusterToken());
+        assertEquals(Optional.empty(), restoredData().clusterToken());
 
         settings.put("initial-cluster-token", "production");
-        assertEquals(Optional.of("production"), data().clusterToken());
+        assertEquals(Optional.of("production"), restoredData().clusterToken());
     }
 
     /** That etcd created a member directory while there was none. */
@@ -128,7 +130,7 @@ class RestoredDataTest {
         write("data/member/db", "of a moment");
         write("data/restored-by-etcd-agent/member/db", "new");
 
-        data().putInPlace(ASIDE);
+        restoredData().install(SUFFIX);
 
         assertEquals("new", read("data/member/db"));
         assertEquals("old", read("data/member.removed-op-1-1/db"));
@@ -143,7 +145,7 @@ class RestoredDataTest {
         write("data/restored-by-etcd-agent/member/db", "new");
         write("wal.restored-by-etcd-agent/0.wal", "new log");
 
-        data().putInPlace(ASIDE);
+        restoredData().install(SUFFIX);
 
         assertEquals("new", read("data/member/db"));
         assertEquals("new log", read("wal/0.wal"));
@@ -156,7 +158,7 @@ class RestoredDataTest {
         write("data/member/db", "new");
         write("wal.restored-by-etcd-agent/0.wal", "new log");
 
-        data().putInPlace(ASIDE);
+        restoredData().install(SUFFIX);
 
         assertEquals("new", read("data/member/db"));
         assertEquals("new log", read("wal/0.wal"));
@@ -167,7 +169,7 @@ class RestoredDataTest {
         write("data/member/db", "old");
         write("data/restored-by-etcd-agent/member/db", "new");
 
-        data().drop();
+        restoredData().deleteStaged();
 
         assertEquals("old", read("data/member/db"));
         assertFalse(Files.exists(directory.resolve("data/restored-by-etcd-agent")));
@@ -175,27 +177,29 @@ class RestoredDataTest {
 
     @Test
     void whereThereIsNoDataThatIsSaid() {
-        String why = data().source(Optional.empty()).error().orElseThrow();
+        String blocker = restoredData().source(Optional.empty()).error().orElseThrow();
 
-        assertTrue(why.contains(directory.resolve("data/member/snap/db") + " does not exist"), why);
+        assertTrue(blocker.contains(directory.resolve("data/member/snap/db") + " does not exist"), blocker);
     }
 
     @Test
     void whatIsNoDatabaseIsDamaged() throws IOException {
         write("data/member/snap/db", "old");
 
-        String damage = data().damage(Optional.empty()).orElseThrow();
+        String corruption = restoredData().findCorruption(Optional.empty()).orElseThrow();
 
-        assertTrue(damage.contains("data/member/snap/db"), damage);
+        assertTrue(corruption.contains("data/member/snap/db"), corruption);
     }
 
     /** The agent's service has its own /tmp. */
     @Test
     void whereABackupMustNotBeIsSaid() {
-        String why =
-                data().source(Optional.of("/tmp/no-such-backup.db")).error().orElseThrow();
+        String blocker = restoredData()
+                .source(Optional.of("/tmp/no-such-backup.db"))
+                .error()
+                .orElseThrow();
 
-        assertTrue(why.startsWith("There is no usable data: /tmp/no-such-backup.db does not exist."), why);
-        assertTrue(why.contains("sees nothing of /tmp"), why);
+        assertTrue(blocker.startsWith("There is no usable data: /tmp/no-such-backup.db does not exist."), blocker);
+        assertTrue(blocker.contains("sees nothing of /tmp"), blocker);
     }
 }

@@ -23,9 +23,9 @@ import org.junit.jupiter.params.provider.CsvSource;
 class RollbackAcceptanceTest {
 
     private static final MemberList RESTORED = new MemberList(new ClusterId(0x1f), List.of(member(9, "m1", false)));
-    private static final OtherCluster HERE = new OtherCluster(Seen.endpoint(1), RESTORED);
+    private static final OtherCluster AT_LOCAL_ENDPOINT = new OtherCluster(Seen.endpoint(1), RESTORED);
 
-    private static SampleCluster restoredHere() {
+    private static SampleCluster restoredLocally() {
         return SampleCluster.led(3, 2).servedBy(id(9), RESTORED.clusterId());
     }
 
@@ -41,29 +41,35 @@ class RollbackAcceptanceTest {
     })
     void aNewClusterIsAcceptedOnlyIfThePreviousOneCannotHaveAQuorum(
             Liveness second, Liveness third, boolean force, boolean accepted) throws RequestRefusedException {
-        ClusterView view = restoredHere()
+        ClusterView view = restoredLocally()
                 .silent(2, second)
                 .silent(3, third)
                 .listAge(Duration.ofMinutes(1))
                 .cluster()
-                .withOtherClusters(List.of(HERE));
+                .withOtherClusters(List.of(AT_LOCAL_ENDPOINT));
 
         if (accepted) {
-            assertEquals(RESTORED, RollbackAcceptance.restoredCluster(view, force, "etcd"));
+            assertEquals(RESTORED, RollbackAcceptance.selectRestoredCluster(view, force, "etcd"));
         } else {
-            assertThrows(RequestRefusedException.class, () -> RollbackAcceptance.restoredCluster(view, force, "etcd"));
+            assertThrows(
+                    RequestRefusedException.class, () -> RollbackAcceptance.selectRestoredCluster(view, force, "etcd"));
         }
     }
 
     @Test
     void twoLiveClustersAreNeverAccepted() {
-        OtherCluster elsewhere = new OtherCluster(
+        OtherCluster atPeerEndpoint = new OtherCluster(
                 Seen.endpoint(2), new MemberList(RESTORED.clusterId(), List.of(member(8, "m2", false))));
         for (ClusterView view : List.of(
-                restoredHere().cluster().withOtherClusters(List.of(HERE)),
-                SampleCluster.of(3).silent(2).cluster().withOtherClusters(List.of(elsewhere)),
-                restoredHere().silent(2).silent(3).cluster().withOtherClusters(List.of(HERE, elsewhere)))) {
-            assertThrows(RequestRefusedException.class, () -> RollbackAcceptance.restoredCluster(view, true, "etcd"));
+                restoredLocally().cluster().withOtherClusters(List.of(AT_LOCAL_ENDPOINT)),
+                SampleCluster.of(3).silent(2).cluster().withOtherClusters(List.of(atPeerEndpoint)),
+                restoredLocally()
+                        .silent(2)
+                        .silent(3)
+                        .cluster()
+                        .withOtherClusters(List.of(AT_LOCAL_ENDPOINT, atPeerEndpoint)))) {
+            assertThrows(
+                    RequestRefusedException.class, () -> RollbackAcceptance.selectRestoredCluster(view, true, "etcd"));
         }
     }
 }

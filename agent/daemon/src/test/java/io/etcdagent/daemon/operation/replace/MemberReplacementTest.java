@@ -39,62 +39,62 @@ import org.junit.jupiter.api.Timeout;
 
 /** Tests how the recovery of m1 compares its data at the end. All members have 8 GiB, and m2 is the leader. */
 @Timeout(600)
-final class ComparedDataTest {
+final class MemberReplacementTest {
 
-    private static final long BYTES = 8L << 30;
+    private static final long DB_SIZE = 8L << 30;
 
     /** Advances when somebody waits, and while a member hashes its keys. */
     private final AtomicLong now = new AtomicLong();
 
-    private final Time time = new QuickTime(now::get, this::pass);
+    private final Time time = new QuickTime(now::get, this::advanceClock);
 
     /** The members that were asked for their hashes, in order. */
-    private final List<URI> asked = new CopyOnWriteArrayList<>();
+    private final List<URI> hashedEndpoints = new CopyOnWriteArrayList<>();
 
     private final RecordingUnit unit = new RecordingUnit(time::nanos);
 
     /** Whether m1 dies while it hashes its keys, and cannot be started. */
-    private boolean dies;
+    private boolean crashWhileHashing;
 
-    private Duration hashing = Duration.ofMinutes(20);
-    private long hashOfM3 = 1;
+    private Duration hashDuration = Duration.ofMinutes(20);
+    private long m3Hash = 1;
 
     /** Somebody accepts any difference as soon as that is possible. */
-    private Runnable accept = () -> {};
+    private Runnable onSleep = () -> {};
 
-    private void pass(Duration pause) {
-        now.addAndGet(pause.toNanos());
-        accept.run();
+    private void advanceClock(Duration duration) {
+        now.addAndGet(duration.toNanos());
+        onSleep.run();
     }
 
     @Test
     void twoMembersGetTheTimeThatTheyNeedAndTheLeaderIsLeftAlone() throws Exception {
-        OperationResult result = replacement().goOn();
+        OperationResult result = replacement().resume();
 
         assertEquals(OperationState.SUCCEEDED, result.state(), result.message());
         assertTrue(result.message().contains("the same hash as those of m3"), result.message());
-        assertEquals(List.of(Seen.endpoint(1), Seen.endpoint(3)), asked);
+        assertEquals(List.of(Seen.endpoint(1), Seen.endpoint(3)), hashedEndpoints);
     }
 
     @Test
     void aMemberThatNeedsTooLongIsNotAskedAgainAndTheRecoveryEnds() throws Exception {
-        hashing = Duration.ofHours(1);
+        hashDuration = Duration.ofHours(1);
 
-        OperationResult result = replacement().goOn();
+        OperationResult result = replacement().resume();
 
         assertEquals(OperationState.SUCCEEDED, result.state(), result.message());
         assertFalse(result.unfinished());
         assertTrue(result.message().contains("could not be compared"), result.message());
         assertTrue(result.message().contains("etcdctl --command-timeout=10m endpoint hashkv"), result.message());
-        assertEquals(List.of(Seen.endpoint(1)), asked);
+        assertEquals(List.of(Seen.endpoint(1)), hashedEndpoints);
     }
 
     @Test
     void aMemberThatDiesMeanwhileIsStartedAndTheRecoveryGoesOn() throws Exception {
-        dies = true;
-        hashing = Duration.ofHours(1);
+        crashWhileHashing = true;
+        hashDuration = Duration.ofHours(1);
 
-        OperationResult result = replacement().goOn();
+        OperationResult result = replacement().resume();
 
         assertTrue(result.unfinished(), result.message());
         assertTrue(result.message().contains("unit-active"), result.message());
@@ -103,14 +103,14 @@ final class ComparedDataTest {
 
     @Test
     void aDifferenceIsFoundOnceAndWaitsForAPerson() throws Exception {
-        hashOfM3 = 7;
+        m3Hash = 7;
 
-        OperationResult result = replacement().goOn();
+        OperationResult result = replacement().resume();
 
         assertEquals(OperationState.FAILED, result.state(), result.message());
         assertFalse(result.unfinished());
         assertTrue(result.message().contains("which was accepted"), result.message());
-        assertEquals(List.of(Seen.endpoint(1), Seen.endpoint(3)), asked);
+        assertEquals(List.of(Seen.endpoint(1), Seen.endpoint(3)), hashedEndpoints);
     }
 
     /** The last phases of a recovery whose new member has joined. */
@@ -122,61 +122,61 @@ final class ComparedDataTest {
                 EngineFixture.resume(checkpoint, dependencies),
                 new EtcdFailover(() -> List.of(dependencies.localMember()), Duration.ofSeconds(1), System::nanoTime),
                 new MemberData(Optional.empty(), Path.of("/nowhere"), time));
-        accept = replacement::acknowledge;
+        onSleep = replacement::acknowledge;
         return replacement;
     }
 
     private Dependencies dependencies() {
         ConfiguredMember m1 = SampleCluster.configured("m1", Optional.of(NODE.member()), SampleCluster.peerUrl(1));
-        Dependencies beside = new EngineFixture(new Members(), Seen.endpoint(2), Duration.ofSeconds(1))
-                .with(unit, this::look, new InMemoryOperationStore(), time);
+        Dependencies defaults = new EngineFixture(new FakeConnections(), Seen.endpoint(2), Duration.ofSeconds(1))
+                .with(unit, this::observe, new InMemoryOperationStore(), time);
         return new Dependencies(
-                beside.unit(),
-                beside.preflight(),
-                beside.steps(),
-                beside.boot(),
-                beside.freshLook(),
-                beside.lock(),
-                beside.record(),
-                beside.journal(),
-                beside.connections(),
-                beside.localEndpoint(),
+                defaults.unit(),
+                defaults.preflight(),
+                defaults.steps(),
+                defaults.boot(),
+                defaults.freshLook(),
+                defaults.lock(),
+                defaults.record(),
+                defaults.journal(),
+                defaults.connections(),
+                defaults.localEndpoint(),
                 () -> Optional.of(m1),
-                beside.node(),
-                beside.diagnosis(),
-                beside.verifyTimeout(),
-                beside.stepTimeout(),
-                beside.time());
+                defaults.node(),
+                defaults.diagnosis(),
+                defaults.verifyTimeout(),
+                defaults.stepTimeout(),
+                defaults.time());
     }
 
-    private HealthObservation look() {
+    private HealthObservation observe() {
         return SampleCluster.led(3, 2)
-                .backend(1, BYTES, BYTES)
-                .backend(2, BYTES, BYTES)
-                .backend(3, BYTES, BYTES)
+                .backend(1, DB_SIZE, DB_SIZE)
+                .backend(2, DB_SIZE, DB_SIZE)
+                .backend(3, DB_SIZE, DB_SIZE)
                 .observedAt(now.get())
                 .unit(Optional.of(unit.state()))
                 .seen();
     }
 
-    private KvHash hash(URI endpoint, long revision, Duration deadline) throws EtcdException {
-        asked.add(endpoint);
-        if (dies) {
+    private KvHash hash(URI endpoint, long revision, Duration timeout) throws EtcdException {
+        hashedEndpoints.add(endpoint);
+        if (crashWhileHashing) {
             unit.stopAndRefuseStarts();
         }
-        if (hashing.compareTo(deadline) > 0) {
-            now.addAndGet(deadline.toNanos());
-            throw new EtcdException(EtcdException.Kind.TIMEOUT, "no answer within " + deadline.toSeconds() + " s");
+        if (hashDuration.compareTo(timeout) > 0) {
+            now.addAndGet(timeout.toNanos());
+            throw new EtcdException(EtcdException.Kind.TIMEOUT, "no answer within " + timeout.toSeconds() + " s");
         }
-        now.addAndGet(hashing.toNanos());
-        return new KvHash(endpoint.equals(Seen.endpoint(3)) ? hashOfM3 : 1, 50, revision);
+        now.addAndGet(hashDuration.toNanos());
+        return new KvHash(endpoint.equals(Seen.endpoint(3)) ? m3Hash : 1, 50, revision);
     }
 
     /**
      * Members that know their hashes, and no disruption record. They are not real, because nobody can wait in a test
      * until 8 GiB are hashed. {@code AgentsRecoverMembersIT} compares the data of real ones. Any other call fails.
      */
-    private final class Members implements EtcdConnections {
+    private final class FakeConnections implements EtcdConnections {
 
         @Override
         public EtcdConnection get(URI endpoint) {

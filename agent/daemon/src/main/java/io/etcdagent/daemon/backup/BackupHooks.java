@@ -24,97 +24,97 @@ import org.slf4j.LoggerFactory;
  * Runs the operator's executables that copy backups to another place: all executables in the directory, one after the
  * other, after each backup and after a start of the agent. An executable that fails runs again until it succeeds. They
  * get no file name: each copies what it has not copied yet, so a late or repeated run does no harm. Not thread-safe,
- * except {@link #trouble}.
+ * except {@link #lastError}.
  */
-public final class BackupSteps {
+public final class BackupHooks {
 
-    private static final Logger log = LoggerFactory.getLogger(BackupSteps.class);
-    private static final Duration LOOK_AGAIN = Duration.ofSeconds(2);
-    private static final Duration NOTHING_TO_DO = Duration.ofHours(1);
-    private static final Duration RETRY = Duration.ofMinutes(5);
+    private static final Logger log = LoggerFactory.getLogger(BackupHooks.class);
+    private static final Duration POLL_INTERVAL = Duration.ofSeconds(2);
+    private static final Duration IDLE_INTERVAL = Duration.ofHours(1);
+    private static final Duration RETRY_DELAY = Duration.ofMinutes(5);
 
     /** What editors and package managers leave next to a changed file. */
-    private static final Pattern LEFT_OVER = Pattern.compile("~$|\\.(dpkg|ucf)-[a-z]+$|\\.rpm[a-z]+$");
+    private static final Pattern IGNORED_NAMES = Pattern.compile("~$|\\.(dpkg|ucf)-[a-z]+$|\\.rpm[a-z]+$");
 
     /** More than the 20 seconds that systemd's unit gives a step between SIGTERM and SIGKILL. */
-    private static final Duration END_WITHIN = Duration.ofSeconds(30);
+    private static final Duration STOP_TIMEOUT = Duration.ofSeconds(30);
 
     private final Path directory;
-    private final Hooks steps;
+    private final Hooks hooks;
     private final Time time;
 
     /** Whether there is a new backup since the steps were last listed. */
-    private boolean news = true;
+    private boolean hasNewBackup = true;
 
     /** The steps that have not succeeded since then. */
-    private List<String> due = new ArrayList<>();
+    private List<String> pending = new ArrayList<>();
 
     private Optional<RunningHook> running = Optional.empty();
-    private Deadline next;
-    private volatile Optional<String> trouble = Optional.empty();
+    private Deadline nextAttempt;
+    private volatile Optional<String> lastError = Optional.empty();
 
     /** @param directory the directory with the executables */
-    public BackupSteps(Path directory, Hooks steps, Time time) {
+    public BackupHooks(Path directory, Hooks hooks, Time time) {
         this.directory = directory;
-        this.steps = steps;
+        this.hooks = hooks;
         this.time = time;
-        this.next = time.after(Duration.ZERO);
+        this.nextAttempt = time.after(Duration.ZERO);
     }
 
     /** Notes that there is a new backup, so that all steps run again. */
-    void runAll() {
-        news = true;
+    void scheduleAll() {
+        hasNewBackup = true;
     }
 
     /** Does what is due, and returns the time until the next call. */
-    Duration goOn() {
+    Duration poll() {
         String name = running.map(RunningHook::name).orElse("");
         try {
             if (running.isPresent()) {
-                RunningHook step = running.get();
-                Optional<HookResult> end = step.result();
-                if (end.isEmpty()) {
-                    return LOOK_AGAIN;
+                RunningHook hook = running.get();
+                Optional<HookResult> result = hook.result();
+                if (result.isEmpty()) {
+                    return POLL_INTERVAL;
                 }
                 running = Optional.empty();
-                step.stop(END_WITHIN);
-                if (!end.get().succeeded()) {
-                    throw new UnitException(end.get().message());
+                hook.stop(STOP_TIMEOUT);
+                if (!result.get().succeeded()) {
+                    throw new UnitException(result.get().message());
                 }
-                due.remove(name);
+                pending.remove(name);
                 log.info("{} has succeeded", directory.resolve(name));
             }
-            if (!next.isExpired()) {
-                return next.remaining();
+            if (!nextAttempt.isExpired()) {
+                return nextAttempt.remaining();
             }
-            if (news) {
-                due = names();
-                news = false;
+            if (hasNewBackup) {
+                pending = listHooks();
+                hasNewBackup = false;
             }
-            if (due.isEmpty()) {
-                trouble = Optional.empty();
-                return NOTHING_TO_DO;
+            if (pending.isEmpty()) {
+                lastError = Optional.empty();
+                return IDLE_INTERVAL;
             }
-            name = due.get(0);
-            running = Optional.of(steps.start(name));
-            return LOOK_AGAIN;
+            name = pending.get(0);
+            running = Optional.of(hooks.start(name));
+            return POLL_INTERVAL;
         } catch (UnitException e) {
-            String words = directory.resolve(name) + " failed, and is tried again every " + RETRY.toMinutes()
+            String message = directory.resolve(name) + " failed, and is tried again every " + RETRY_DELAY.toMinutes()
                     + " minutes: " + e.getMessage();
-            log.warn("{}", words);
-            trouble = Optional.of(words);
+            log.warn("{}", message);
+            lastError = Optional.of(message);
             // It goes to the end of the list, so that the others do not wait for it forever.
-            if (due.remove(name)) {
-                due.add(name);
+            if (pending.remove(name)) {
+                pending.add(name);
             }
-            next = time.after(RETRY);
-            return RETRY;
+            nextAttempt = time.after(RETRY_DELAY);
+            return RETRY_DELAY;
         }
     }
 
-    private List<String> names() throws UnitException {
+    private List<String> listHooks() throws UnitException {
         try (Stream<Path> files = Files.list(directory)) {
-            return new ArrayList<>(files.filter(BackupSteps::isStep)
+            return new ArrayList<>(files.filter(BackupHooks::isHook)
                     .map(file -> String.valueOf(file.getFileName()))
                     .sorted()
                     .toList());
@@ -129,18 +129,18 @@ public final class BackupSteps {
      * Judges a file by its mode, not by whether this agent may execute it: root runs the steps, and an executable that
      * contains a password may be closed to everybody else.
      */
-    private static boolean isStep(Path file) {
+    private static boolean isHook(Path file) {
         try {
             return Files.isRegularFile(file)
                     && Files.getPosixFilePermissions(file).contains(PosixFilePermission.OWNER_EXECUTE)
-                    && !LEFT_OVER.matcher(file.toString()).find();
+                    && !IGNORED_NAMES.matcher(file.toString()).find();
         } catch (IOException e) {
             return false;
         }
     }
 
     /** The last failure, in words for an operator; empty once all steps have succeeded. */
-    Optional<String> trouble() {
-        return trouble;
+    Optional<String> lastError() {
+        return lastError;
     }
 }

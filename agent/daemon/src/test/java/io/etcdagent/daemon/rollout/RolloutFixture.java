@@ -10,7 +10,7 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /** A running rollout over m3, m1 and m2, deliberately unordered. A test can put its members into any state. */
-final class Example {
+final class RolloutFixture {
 
     static final String NOW = "2026-11-23T14:00:00Z";
 
@@ -21,9 +21,9 @@ final class Example {
     static final MemberId M3 = new MemberId(0x8000_0000_0000_0033L);
 
     /** A member of the cluster that the rollout does not include. */
-    static final MemberId OTHER = new MemberId(0x66L);
+    static final MemberId EXCLUDED = new MemberId(0x66L);
 
-    private Example() {}
+    private RolloutFixture() {}
 
     static Rollout rollout(String id, int failureBudget) {
         return rollout(id, failureBudget, null);
@@ -49,11 +49,17 @@ final class Example {
                 List.of(),
                 List.of(member(M3, "m3"), member(M1, "m1"), member(M2, "m2")),
                 0);
-        return new Rollout("cdf8", view, List.of(OTHER.hex()), null, null, null);
+        return new Rollout("cdf8", view, List.of(EXCLUDED.hex()), null, null, null);
     }
 
-    static Rollout within(String window, Rollout any) {
-        return new Rollout(any.clusterId(), any.view(), any.others(), any.run(), any.key(), window);
+    static Rollout withWindow(String window, Rollout rollout) {
+        return new Rollout(
+                rollout.clusterId(),
+                rollout.view(),
+                rollout.excludedIds(),
+                rollout.invocationId(),
+                rollout.idempotencyKey(),
+                window);
     }
 
     private static RolloutMemberView member(MemberId id, String name) {
@@ -62,10 +68,10 @@ final class Example {
     }
 
     /** Returns the rollout with a member in this state, whose turn began at this second. */
-    static Rollout at(Rollout rollout, MemberId id, RolloutMemberState state, int second) {
-        RolloutMemberView before = rollout.member(id).orElseThrow();
-        String began = "2026-11-23T12:00:0" + second + "Z";
-        RolloutMemberView begun = Rollout.become(before, RolloutMemberState.RUNNING, "begun", List.of(), began);
-        return rollout.with(Rollout.become(begun, state, "words of " + before.name(), List.of(), NOW));
+    static Rollout withMemberState(Rollout rollout, MemberId id, RolloutMemberState state, int second) {
+        RolloutMemberView member = rollout.member(id).orElseThrow();
+        String startedAt = "2026-11-23T12:00:0" + second + "Z";
+        RolloutMemberView started = Rollout.become(member, RolloutMemberState.RUNNING, "begun", List.of(), startedAt);
+        return rollout.with(Rollout.become(started, state, "words of " + member.name(), List.of(), NOW));
     }
 }

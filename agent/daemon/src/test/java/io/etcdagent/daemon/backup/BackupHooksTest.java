@@ -1,0 +1,107 @@
+package io.etcdagent.daemon.backup;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import io.etcdagent.daemon.testing.TestSteps;
+import io.etcdagent.daemon.testing.TestTime;
+import io.etcdagent.daemon.unit.Hooks.HookResult;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.nio.file.attribute.PosixFilePermissions;
+import java.time.Duration;
+import java.util.List;
+import java.util.Optional;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+
+class BackupHooksTest {
+
+    private static final Optional<HookResult> SUCCESS = Optional.of(new HookResult(true, "exit status 0"));
+
+    @TempDir
+    private Path directory;
+
+    private long nanos;
+    private final TestSteps runner = new TestSteps();
+
+    private BackupHooks newBackupHooks() {
+        runner.ends(SUCCESS);
+        return new BackupHooks(directory, runner, new TestTime(() -> nanos));
+    }
+
+    private void createExecutable(String name) throws IOException {
+        Files.createFile(
+                directory.resolve(name),
+                PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rwx------")));
+    }
+
+    private void poll(BackupHooks hooks, int rounds) {
+        for (int round = 0; round < rounds; round++) {
+            hooks.poll();
+        }
+    }
+
+    @Test
+    void allExecutablesRunInOrderOnceForEachBackup() throws IOException {
+        createExecutable("to-s3");
+        createExecutable("restic");
+        createExecutable("restic.dpkg-dist");
+        createExecutable("restic~");
+        Files.writeString(directory.resolve("README"), "no step");
+        BackupHooks hooks = newBackupHooks();
+
+        poll(hooks, 5);
+        assertEquals(List.of("restic", "to-s3"), runner.begun());
+
+        hooks.scheduleAll();
+        poll(hooks, 5);
+        assertEquals(List.of("restic", "to-s3", "restic", "to-s3"), runner.begun());
+        assertEquals(Optional.empty(), hooks.lastError());
+    }
+
+    @Test
+    void aBackupThatComesWhileOneRunsIsTakenAwayToo() throws IOException {
+        createExecutable("restic");
+        BackupHooks hooks = newBackupHooks();
+        runner.ends(Optional.empty());
+        poll(hooks, 3);
+        hooks.scheduleAll();
+        poll(hooks, 3);
+        assertEquals(List.of("restic"), runner.begun());
+
+        runner.ends(SUCCESS);
+        poll(hooks, 3);
+        assertEquals(List.of("restic", "restic"), runner.begun());
+    }
+
+    @Test
+    void oneThatFailsIsToldAndRunsAgainAndKeepsNobodyElseFromIt() throws IOException {
+        createExecutable("broken");
+        createExecutable("sound");
+        BackupHooks hooks = newBackupHooks();
+        runner.ends(Optional.of(new HookResult(false, "exit status 3")));
+        poll(hooks, 5);
+        assertEquals(List.of("broken"), runner.begun());
+        assertTrue(hooks.lastError().orElseThrow().contains("/broken failed"), hooks.lastError()::toString);
+        assertTrue(hooks.lastError().orElseThrow().endsWith("exit status 3"), hooks.lastError()::toString);
+
+        runner.ends(SUCCESS);
+        nanos += Duration.ofMinutes(6).toNanos();
+        poll(hooks, 5);
+        assertEquals(List.of("broken", "sound", "broken"), runner.begun());
+        assertEquals(Optional.empty(), hooks.lastError());
+    }
+
+    @Test
+    void withoutADirectoryThereIsNothingToDo() throws IOException {
+        Files.delete(directory);
+        BackupHooks hooks = newBackupHooks();
+
+        poll(hooks, 2);
+
+        assertEquals(Optional.empty(), hooks.lastError());
+        Files.createDirectory(directory);
+    }
+}

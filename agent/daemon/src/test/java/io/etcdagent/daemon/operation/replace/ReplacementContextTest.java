@@ -1,0 +1,209 @@
+package io.etcdagent.daemon.operation.replace;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
+import io.etcdagent.daemon.etcd.Member;
+import io.etcdagent.daemon.etcd.MemberId;
+import io.etcdagent.daemon.gates.ConfiguredMember;
+import io.etcdagent.daemon.operation.ReplacementPlan;
+import io.etcdagent.daemon.testing.SampleCluster;
+import io.etcdagent.daemon.testing.Seen;
+import java.net.URI;
+import java.util.List;
+import java.util.Optional;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.Test;
+
+/** Tests which member is removed and which one is added if m1 of three members is dead. */
+class ReplacementContextTest {
+
+    private static final ConfiguredMember M1 = new ConfiguredMember("m1", List.of(peerUrl(1)), Optional.of(Seen.id(1)));
+
+    @Test
+    void theDeadMemberGoesAndANewOneIsAdded() {
+        assertEquals(
+                new ReplacementPlan(Seen.id(1).hex(), null, false),
+                withHealthyPeers(Seen.silent(1)).plan());
+    }
+
+    @Test
+    void whatAnEarlierAttemptLeftIsUsedOrGoes() {
+        Optional<MemberId> none = Optional.empty();
+        Optional<MemberId> leftover = Optional.of(Seen.id(7));
+        assertPlan(none, none, withHealthyPeers(), "it is off the list already");
+        assertPlan(none, leftover, withHealthyPeers(unstarted(7, true)), "a learner is used");
+        assertPlan(
+                leftover,
+                none,
+                withHealthyPeers(unstarted(7, false)),
+                "the vote of a voter that never joined is one less to lose");
+        ReplacementContext withoutLearners =
+                context(unstarted(7, false), memberWithVersion(2, "3.3.27"), memberWithVersion(3, "3.3.27"));
+        assertPlan(none, leftover, withoutLearners, "no member can be a learner");
+    }
+
+    @Test
+    void onlyALearnerThatHadJoinedStaysALearner() {
+        assertTrue(withHealthyPeers(Seen.learner(1, 5)).plan().staysLearner());
+        assertFalse(withHealthyPeers(unstarted(7, true)).plan().staysLearner());
+        assertFalse(withHealthyPeers(Seen.silent(1)).plan().staysLearner());
+    }
+
+    private static void assertPlan(
+            Optional<MemberId> removed, Optional<MemberId> added, ReplacementContext context, String message) {
+        assertEquals(removed, context.plan().removed(), message);
+        assertEquals(added, context.plan().added(), message);
+    }
+
+    @Test
+    void learnersAreThereWhereEveryMemberIsSeenToKnowThem() {
+        for (String version : List.of("3.4.0", "3.4.23", "3.5.16", "3.6.0", "4.0.0")) {
+            assertTrue(supportsLearners(version, version), version);
+        }
+        for (String version : List.of("3.3.27", "2.3.8", "", "unknown")) {
+            assertFalse(supportsLearners("3.4.23", version), version);
+        }
+        assertFalse(context(Seen.silent(1), Seen.silent(2)).supportsLearners(), "nobody tells its version");
+    }
+
+    private static boolean supportsLearners(String version2, String version3) {
+        return context(Seen.silent(1), memberWithVersion(2, version2), memberWithVersion(3, version3))
+                .supportsLearners();
+    }
+
+    @Test
+    void theRemovedMemberIsStillListedUntilItIsNot() {
+        ReplacementContext before = withHealthyPeers(Seen.silent(1));
+
+        assertEquals(
+                Optional.of(Seen.id(1)), before.memberToRemove(before.plan()).map(Member::id));
+        assertEquals(Optional.empty(), withHealthyPeers().memberToRemove(before.plan()));
+        assertEquals(Optional.empty(), before.memberToRemove(withHealthyPeers().plan()), "nothing is to be removed");
+    }
+
+    @Test
+    void whatIsToGoNeverTakesThePlaceOfTheDeadMember() {
+        for (ReplacementContext before :
+                List.of(withHealthyPeers(Seen.silent(1)), withHealthyPeers(unstarted(7, false)))) {
+            assertEquals(Optional.empty(), before.newMember(before.plan()));
+        }
+    }
+
+    @Test
+    void theNewMemberIsFoundByItsUrlAlsoWhenTheAnswerToTheAdditionWasLost() {
+        ReplacementPlan replacement = withHealthyPeers(Seen.silent(1)).plan();
+
+        for (MemberObservation added : List.of(unstarted(7, true), namedMember(7, "m1", peerUrl(1)))) {
+            assertEquals(Optional.of(added.member()), withHealthyPeers(added).newMember(replacement));
+        }
+        assertEquals(Optional.empty(), withHealthyPeers().newMember(replacement));
+    }
+
+    @Test
+    void onlyWhoWasAddedCanHaveBeenTakenOff() {
+        ReplacementContext observations = withHealthyPeers();
+        assertFalse(observations.wasNewMemberRemoved(new ReplacementPlan(null, null, false)));
+        assertTrue(observations.wasNewMemberRemoved(
+                new ReplacementPlan(null, Seen.id(4).hex(), false)));
+        assertFalse(observations.wasNewMemberRemoved(
+                new ReplacementPlan(null, Seen.id(3).hex(), false)));
+    }
+
+    // ---- ETCD_INITIAL_CLUSTER ----
+
+    @Test
+    void etcdIsToldAllOthersAndItself() {
+        String expected = "m2=http://127.0.0.2:2380,m3=http://127.0.0.3:2380,m1=http://127.0.0.1:2380";
+
+        assertEquals(
+                expected, initialCluster(Seen.silent(1), Seen.voter(2, 9), Seen.voter(3, 9)), "before the removal");
+        assertEquals(expected, initialCluster(Seen.voter(2, 9), Seen.voter(3, 9)), "after it");
+        assertEquals(
+                expected, initialCluster(unstarted(7, true), Seen.voter(2, 9), Seen.voter(3, 9)), "after the addition");
+        assertEquals(
+                expected, initialCluster(Seen.voter(2, 9), Seen.learner(3, 9)), "a learner is a member like others");
+    }
+
+    @Test
+    void eachUrlOfAMemberIsToldUnderItsName() {
+        assertEquals(
+                "m2=http://127.0.0.2:2380,m2=http://127.0.0.8:2380,m1=http://127.0.0.1:2380",
+                initialCluster(namedMember(2, "m2", peerUrl(2), peerUrl(8))));
+    }
+
+    @Test
+    void itsOwnUrlsAreAllTold() {
+        ConfiguredMember multipleUrls =
+                new ConfiguredMember("m1", List.of(peerUrl(1), peerUrl(9)), Optional.of(Seen.id(1)));
+        ReplacementContext context = new ReplacementContext(multipleUrls, Seen.by(1, Seen.silent(1), Seen.voter(2, 9)));
+
+        assertEquals(
+                "m2=http://127.0.0.2:2380,m1=http://127.0.0.1:2380,m1=http://127.0.0.9:2380", context.initialCluster());
+    }
+
+    /** Somebody may add a member after the point of no return, and etcd requires it in the list. */
+    @Test
+    void anotherThatWasAddedAndHasNotJoinedIsToldToo() {
+        assertEquals(
+                "m2=http://127.0.0.2:2380,8000000000000004=http://127.0.0.4:2380,m1=http://127.0.0.1:2380",
+                initialCluster(Seen.voter(2, 9), namedMember(4, "", peerUrl(4))));
+    }
+
+    /** etcd treats all URLs with one name as one member, and then misses the other. */
+    @Test
+    void membersOfOneNameAreToldApart() {
+        assertEquals(
+                "8000000000000002=http://127.0.0.2:2380,8000000000000003=http://127.0.0.3:2380,"
+                        + "m1=http://127.0.0.1:2380",
+                initialCluster(namedMember(2, "default", peerUrl(2)), namedMember(3, "default", peerUrl(3))));
+        assertEquals(
+                "8000000000000002=http://127.0.0.2:2380,m3=http://127.0.0.3:2380,m1=http://127.0.0.1:2380",
+                initialCluster(
+                        namedMember(1, "m1", peerUrl(1)),
+                        namedMember(2, "m1", peerUrl(2)),
+                        namedMember(3, "m3", peerUrl(3))));
+    }
+
+    private static String initialCluster(MemberObservation... observations) {
+        return context(observations).initialCluster();
+    }
+
+    private static ReplacementContext context(MemberObservation... observations) {
+        return new ReplacementContext(M1, Seen.by(1, observations));
+    }
+
+    /** These members, and the healthy members m2 and m3. */
+    private static ReplacementContext withHealthyPeers(MemberObservation... members) {
+        return context(Stream.concat(Stream.of(members), Stream.of(Seen.voter(2, 9), Seen.voter(3, 9)))
+                .toArray(MemberObservation[]::new));
+    }
+
+    private static URI peerUrl(int number) {
+        return URI.create("http://127.0.0." + number + ":2380");
+    }
+
+    /** An entry at m1's URL that never joined. */
+    private static MemberObservation unstarted(int number, boolean learner) {
+        return unreachable(new Member(Seen.id(number), "", List.of(peerUrl(1)), List.of(), learner));
+    }
+
+    private static MemberObservation namedMember(int number, String name, URI... peerUrls) {
+        return unreachable(new Member(Seen.id(number), name, List.of(peerUrls), List.of(), false));
+    }
+
+    private static MemberObservation unreachable(Member member) {
+        return new MemberObservation(
+                member, Optional.empty(), Optional.empty(), Optional.empty(), Optional.of("connection refused"));
+    }
+
+    private static MemberObservation memberWithVersion(int number, String version) {
+        return SampleCluster.of(3)
+                .runs(number, version)
+                .cluster()
+                .observation(Seen.id(number))
+                .orElseThrow();
+    }
+}

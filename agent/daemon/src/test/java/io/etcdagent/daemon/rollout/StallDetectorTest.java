@@ -1,0 +1,147 @@
+package io.etcdagent.daemon.rollout;
+
+import static io.etcdagent.daemon.rollout.RolloutFixture.M1;
+import static io.etcdagent.daemon.rollout.RolloutFixture.M2;
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import io.etcdagent.daemon.etcd.MemberId;
+import io.etcdagent.daemon.testing.TestTime;
+import io.etcdagent.protocol.AgentsView.AgentView;
+import io.etcdagent.protocol.Phase;
+import io.etcdagent.protocol.RolloutState;
+import io.etcdagent.protocol.RolloutView.RolloutMemberState;
+import io.etcdagent.protocol.RolloutView.RolloutMemberView;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Optional;
+import org.junit.jupiter.api.Test;
+
+/** Tests when a rollout is paused because nobody takes its next step. The test controls the clock. */
+final class StallDetectorTest {
+
+    private static final Duration POLL_INTERVAL = Duration.ofSeconds(5);
+    private static final Duration REBOOT_TIMEOUT = Duration.ofMinutes(10);
+
+    private final List<AgentView> agents = new ArrayList<>();
+    private long nanos;
+    private Instant wallClock = Instant.parse("2026-11-23T14:00:00Z");
+    private final RolloutWorker.StallDetector detector =
+            new RolloutWorker.StallDetector(REBOOT_TIMEOUT, new TestTime(() -> nanos, () -> wallClock));
+    private Rollout rollout = RolloutFixture.rollout("r1", 0).withRevision(7);
+
+    private void registerAgent(MemberId member) {
+        agents.add(new AgentView(member.hex(), "m", "host-" + member.hex(), "0.9", "now"));
+    }
+
+    /** Looks every few seconds for this long, and returns whether the rollout must be paused by then. */
+    private boolean pausesWithin(Duration duration) {
+        for (Duration elapsed = Duration.ZERO; elapsed.compareTo(duration) < 0; elapsed = elapsed.plus(POLL_INTERVAL)) {
+            if (!poll().equals(rollout)) {
+                return true;
+            }
+            nanos += POLL_INTERVAL.toNanos();
+        }
+        return !poll().equals(rollout);
+    }
+
+    private Rollout poll() {
+        return detector.pauseIfStalled(
+                rollout, rollout.nextMember(Optional.empty()).orElseThrow(), agents);
+    }
+
+    @Test
+    void aMemberWhoseAgentIsGonePausesItAfterThreeMinutes() {
+        registerAgent(M2);
+        assertFalse(pausesWithin(Duration.ofSeconds(175)));
+        assertTrue(pausesWithin(POLL_INTERVAL));
+
+        assertEquals(RolloutState.PAUSED, poll().view().state());
+        assertEquals(
+                "paused, no further member is stopped: it is the turn of m1 (11), but its agent is not running; start"
+                        + " it there: systemctl start etcd-agent",
+                poll().view().message());
+    }
+
+    @Test
+    void anAgentThatIsThereAndDoesNotBeginPausesItTooAndIsNamed() {
+        registerAgent(M1);
+
+        assertTrue(pausesWithin(Duration.ofMinutes(3)));
+        assertEquals(
+                "paused, no further member is stopped: it is the turn of m1 (11), but its agent on host-11 (version"
+                        + " 0.9) has not begun for 3 min; see there: journalctl -u etcd-agent",
+                poll().view().message());
+    }
+
+    @Test
+    void anAgentAtWorkMayTakeAsLongAsItTakesAndIsMissedOnceItIsGone() {
+        rollout = RolloutFixture.withMemberState(rollout, M1, RolloutMemberState.RUNNING, 1);
+        registerAgent(M1);
+        assertFalse(pausesWithin(Duration.ofHours(1)));
+
+        agents.clear();
+        assertFalse(pausesWithin(Duration.ofSeconds(170)), "it may only be restarted");
+        assertTrue(pausesWithin(Duration.ofSeconds(10)));
+    }
+
+    @Test
+    void aHostThatIsRebootedMayBeAwayForLongerAndIsThenToBeLookedAt() {
+        rollout = RolloutFixture.rollout("r1", 0, "reboot")
+                .with(new RolloutMemberView(
+                        M1.hex(),
+                        "m1",
+                        RolloutMemberState.RUNNING,
+                        Phase.HOOK,
+                        "",
+                        null,
+                        null,
+                        List.of(),
+                        List.of(),
+                        null));
+        registerAgent(M1);
+        poll();
+        agents.clear();
+
+        assertFalse(pausesWithin(REBOOT_TIMEOUT.minus(POLL_INTERVAL)));
+        assertTrue(pausesWithin(POLL_INTERVAL.multipliedBy(2)));
+        assertTrue(
+                poll().view().message().contains("has been away for 600 s"),
+                poll().view().message());
+    }
+
+    @Test
+    void outsideOfTheMaintenanceWindowNobodyIsWaitedFor() {
+        rollout = RolloutFixture.withWindow("Sat 02:00-05:00 UTC", rollout);
+        assertFalse(pausesWithin(Duration.ofHours(1)));
+
+        wallClock = Instant.parse("2026-11-28T02:00:00Z");
+
+        assertFalse(pausesWithin(Duration.ofSeconds(175)));
+        assertTrue(pausesWithin(POLL_INTERVAL));
+    }
+
+    /** If etcd keeps exiting, the agent reports a new reason each time. */
+    @Test
+    void anAgentThatOnlyTellsAnewWhyItCannotBeginGetsNoMoreTime() {
+        registerAgent(M1);
+        assertFalse(pausesWithin(Duration.ofSeconds(170)));
+
+        rollout = rollout.withRevision(8);
+
+        assertTrue(pausesWithin(Duration.ofSeconds(10)));
+    }
+
+    @Test
+    void aResumeGivesTheAgentAllItsTimeAgain() {
+        assertFalse(pausesWithin(Duration.ofSeconds(170)));
+
+        detector.reset();
+
+        assertFalse(pausesWithin(Duration.ofSeconds(170)));
+        assertTrue(pausesWithin(Duration.ofSeconds(10)));
+    }
+}
