@@ -11,8 +11,8 @@ import io.etcdagent.datadir.CorruptionException;
 import io.etcdagent.datadir.PrefixSizes;
 import io.etcdagent.datadir.StoredMember;
 import io.etcdagent.datadir.backend.BoltCheck;
-import io.etcdagent.datadir.backend.KeyStore;
-import io.etcdagent.datadir.backend.KeyStore.Change;
+import io.etcdagent.datadir.backend.MvccStore;
+import io.etcdagent.datadir.backend.MvccStore.Change;
 import io.etcdagent.datadir.wal.LockTable;
 import io.etcdagent.protocol.FileSize;
 import io.etcdagent.protocol.InspectLine;
@@ -110,7 +110,7 @@ final class DbCommand {
             OptionalLong requestedRevision = revision.requested();
             PrefixSizes sizes = new PrefixSizes(prefixBytes, depth.levels(), MAX_PREFIX_MEMORY_BYTES);
             return read(ctl, store -> store.keys(requestedRevision, prefixBytes), (read, corruptions) -> {
-                for (KeyStore.Key key : read.keys()) {
+                for (MvccStore.Key key : read.keys()) {
                     if (!key.deleted()) {
                         sizes.add(key.name(), (long) key.name().length + key.valueSize(), key.modRevision());
                     }
@@ -131,14 +131,14 @@ final class DbCommand {
          * Explains a file that is large although it has little data: old revisions take more space than the present
          * values. Names the keys with the most; empty if this is not the case.
          */
-        private static List<String> describeOldRevisions(KeyStore.Keys read, long currentBytes) {
+        private static List<String> describeOldRevisions(MvccStore.Keys read, long currentBytes) {
             long bytes =
-                    read.keys().stream().mapToLong(KeyStore.Key::olderBytes).sum();
+                    read.keys().stream().mapToLong(MvccStore.Key::olderBytes).sum();
             if (bytes <= currentBytes) {
                 return List.of();
             }
             String largestKeys = read.keys().stream()
-                    .sorted(Comparator.comparingLong(KeyStore.Key::olderBytes).reversed())
+                    .sorted(Comparator.comparingLong(MvccStore.Key::olderBytes).reversed())
                     .limit(MAX_KEYS_SHOWN)
                     .filter(key -> key.olderBytes() > 0)
                     .map(key -> KeyFormat.text(key.name()) + " (" + FileSize.format(key.olderBytes()) + ")")
@@ -222,7 +222,7 @@ final class DbCommand {
 
         @Override
         public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
-            return read(ctl, KeyStore::leases, (read, corruptions) -> {
+            return read(ctl, MvccStore::leases, (read, corruptions) -> {
                 Stream<InspectLine> leases = read.leases().stream().map(DbCommand::lease);
                 return new KeyPrinter(ctl).leases(toKeySource(read.revision(), leases, corruptions));
             });
@@ -237,10 +237,10 @@ final class DbCommand {
 
         @Override
         public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
-            return read(ctl, KeyStore::members, (members, corruptions) -> ctl.print(members, DbMembersCommand::lines));
+            return read(ctl, MvccStore::members, (members, corruptions) -> ctl.print(members, DbMembersCommand::lines));
         }
 
-        private static List<String> lines(KeyStore.Members view) {
+        private static List<String> lines(MvccStore.Members view) {
             Table table = new Table("ID", "NAME", "ROLE", "PEER URLS", "CLIENT URLS");
             for (StoredMember member : view.members()) {
                 table.row(
@@ -266,10 +266,10 @@ final class DbCommand {
 
         @Override
         public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
-            return read(ctl, KeyStore::info, (info, corruptions) -> ctl.print(info, DbMetaCommand::lines));
+            return read(ctl, MvccStore::info, (info, corruptions) -> ctl.print(info, DbMetaCommand::lines));
         }
 
-        private static List<String> lines(KeyStore.Info info) {
+        private static List<String> lines(MvccStore.Info info) {
             List<String> lines = new ArrayList<>();
             lines.add(
                     info.file() + ", " + FileSize.format(info.fileBytes()) + (info.inUse() ? ", in use by etcd" : ""));
@@ -308,7 +308,7 @@ final class DbCommand {
 
         @Override
         public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
-            return read(ctl, KeyStore::check, (result, corruptions) -> {
+            return read(ctl, MvccStore::check, (result, corruptions) -> {
                 ctl.print(result, DbCheckCommand::lines);
                 return result.valid() ? ExitCode.OK : ExitCode.FAILED;
             });
@@ -340,15 +340,15 @@ final class DbCommand {
         ExitCode show(T read, CorruptionCollector corruptions) throws AgentException, CommandException;
     }
 
-    private <T> ExitCode read(EtcdAgentCtl ctl, KeyStore.Reading<T> reader, ResultPrinter<T> show)
+    private <T> ExitCode read(EtcdAgentCtl ctl, MvccStore.Query<T> reader, ResultPrinter<T> show)
             throws AgentException, CommandException {
         ctl.agentOptions.requireLocalHost();
         if (!Files.isRegularFile(file) && Files.exists(file)) {
             throw usage(file + " is not a file; the database file is member/snap/db in etcd's data directory");
         }
-        KeyStore.Result<T> result;
+        MvccStore.QueryResult<T> result;
         try {
-            result = KeyStore.read(file, reader);
+            result = MvccStore.read(file, reader);
         } catch (NoSuchFileException e) {
             throw usage("there is no file " + e.getFile());
         } catch (AccessDeniedException e) {
@@ -405,7 +405,7 @@ final class DbCommand {
                 size.folded() == 0 ? null : size.folded()));
     }
 
-    private static InspectLine key(KeyStore.Key key) {
+    private static InspectLine key(MvccStore.Key key) {
         return InspectLine.of(new KeyView(
                 base64(key.name()),
                 key.createRevision(),
@@ -435,7 +435,7 @@ final class DbCommand {
                 base64(change.value().toByteArray()));
     }
 
-    private static InspectLine lease(KeyStore.Lease lease) {
+    private static InspectLine lease(MvccStore.Lease lease) {
         List<String> keys = lease.keys().stream().map(DbCommand::base64).toList();
         return InspectLine.of(new LeaseView(HexFormat.of().toHexDigits(lease.id()), lease.ttl(), null, keys, null));
     }

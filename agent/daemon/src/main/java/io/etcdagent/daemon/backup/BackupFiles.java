@@ -12,7 +12,7 @@ import io.etcdagent.daemon.time.Time;
 import io.etcdagent.datadir.CorruptionException;
 import io.etcdagent.datadir.StoredMember;
 import io.etcdagent.datadir.backend.BoltCheck;
-import io.etcdagent.datadir.backend.KeyStore;
+import io.etcdagent.datadir.backend.MvccStore;
 import io.etcdagent.protocol.FileSize;
 import java.io.IOException;
 import java.nio.file.FileStore;
@@ -189,7 +189,7 @@ public class BackupFiles {
                         + " instead of " + expectedId.hex());
             }
             VerifiedSnapshot snapshot = new SnapshotFile(tempFile).take(member, () -> {});
-            KeyStore.Info info = verifyTempFile(member);
+            MvccStore.Info info = verifyTempFile(member);
             Path file = directory.resolve("etcd-" + TIME_FORMAT.format(startedAt) + "-r" + info.revision() + ".db");
             Files.move(tempFile, file, StandardCopyOption.ATOMIC_MOVE);
             AtomicFile.syncParent(file);
@@ -241,7 +241,7 @@ public class BackupFiles {
         }
     }
 
-    private KeyStore.Info verifyTempFile(EtcdConnection member) throws IOException, SnapshotException {
+    private MvccStore.Info verifyTempFile(EtcdConnection member) throws IOException, SnapshotException {
         try {
             return verify(tempFile);
         } catch (SnapshotException e) {
@@ -281,7 +281,7 @@ public class BackupFiles {
      */
     public List<Backup> findHigherRevisions(Backup latest) {
         try {
-            Set<String> memberIds = KeyStore.read(latest.file(), KeyStore::members).value().members().stream()
+            Set<String> memberIds = MvccStore.read(latest.file(), MvccStore::members).value().members().stream()
                     .map(StoredMember::id)
                     .collect(Collectors.toSet());
             return list().stream()
@@ -300,7 +300,7 @@ public class BackupFiles {
      */
     private static boolean containsAnyMember(Set<String> memberIds, Path backup) {
         try {
-            return KeyStore.read(backup, KeyStore::members).value().members().stream()
+            return MvccStore.read(backup, MvccStore::members).value().members().stream()
                     .anyMatch(listed -> memberIds.contains(listed.id()));
         } catch (IOException | CorruptionException e) {
             return false;
@@ -331,16 +331,16 @@ public class BackupFiles {
     /**
      * Verifies the checksum, and reads the file as {@code db check} does. Returns the file's information about itself.
      */
-    private static KeyStore.Info verify(Path file) throws IOException, SnapshotException {
+    private static MvccStore.Info verify(Path file) throws IOException, SnapshotException {
         try {
-            BoltCheck.CheckResult check = KeyStore.read(file, KeyStore::check).value();
+            BoltCheck.CheckResult check = MvccStore.read(file, MvccStore::check).value();
             if (!check.valid()) {
                 throw new SnapshotException(check.corruptions().get(0).problem());
             }
             if (check.checksumValid().isEmpty()) {
                 throw new SnapshotException("its checksum is missing");
             }
-            return KeyStore.read(file, KeyStore::info).value();
+            return MvccStore.read(file, MvccStore::info).value();
         } catch (CorruptionException e) {
             throw new SnapshotException(e.corruption().problem(), e);
         }

@@ -6,7 +6,7 @@ import io.etcdagent.daemon.time.Deadline;
 import io.etcdagent.datadir.CorruptionException;
 import io.etcdagent.datadir.MemberFiles;
 import io.etcdagent.datadir.backend.BoltCheck;
-import io.etcdagent.datadir.backend.KeyStore;
+import io.etcdagent.datadir.backend.MvccStore;
 import io.etcdagent.datadir.wal.LockTable;
 import io.etcdagent.datadir.wal.WalSummary;
 import java.io.IOException;
@@ -127,7 +127,7 @@ public final class DiskReader {
     private Optional<String> checkDatabase(Path file) {
         Deadline deadline = Deadline.after(READ_TIMEOUT, nanoClock);
         try {
-            BoltCheck.CheckResult result = KeyStore.read(
+            BoltCheck.CheckResult result = MvccStore.read(
                             file,
                             store -> store.check(() -> {
                                 if (deadline.isExpired()) {

@@ -19,7 +19,7 @@ public record Credentials(Optional<EtcdLogin> login, Optional<Path> certificate,
     private static final String DEFAULT_USER = "etcd-agent";
 
     /** The permission that a call needs if etcd has authentication. */
-    enum Needs {
+    enum RequiredPermission {
         /** For the agent's own keys. */
         AGENT_KEYS,
         /** For the keys that somebody asked to see. */
@@ -31,7 +31,7 @@ public record Credentials(Optional<EtcdLogin> login, Optional<Path> certificate,
          */
         ROOT;
 
-        static Needs forService(String grpcService) {
+        static RequiredPermission forService(String grpcService) {
             return grpcService.endsWith("Maintenance")
                             || grpcService.endsWith("Cluster")
                             || grpcService.endsWith("Auth")
@@ -45,7 +45,7 @@ public record Credentials(Optional<EtcdLogin> login, Optional<Path> certificate,
      *
      * @param errorText etcd's error message
      */
-    String remedy(Needs permission, String errorText) {
+    String remedy(RequiredPermission permission, String errorText) {
         if (errorText.contains("authentication failed") && login.isPresent()) {
             String user = login.get().user();
             return "The password in " + login.get().passwordFile() + " is wrong for etcd's user " + user

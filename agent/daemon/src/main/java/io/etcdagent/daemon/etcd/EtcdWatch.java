@@ -7,7 +7,7 @@ import io.etcd.jetcd.api.WatchCreateRequest;
 import io.etcd.jetcd.api.WatchGrpc;
 import io.etcd.jetcd.api.WatchRequest;
 import io.etcd.jetcd.api.WatchResponse;
-import io.etcdagent.daemon.etcd.Credentials.Needs;
+import io.etcdagent.daemon.etcd.Credentials.RequiredPermission;
 import io.etcdagent.daemon.etcd.EtcdConnection.Watch;
 import io.etcdagent.daemon.etcd.EtcdConnection.WatchListener;
 import io.etcdagent.daemon.etcd.EtcdConnection.WatchStream;
@@ -61,7 +61,7 @@ final class EtcdWatch {
 
     private final RpcInvoker invoker;
     private final String action;
-    private final Needs permission;
+    private final RequiredPermission permission;
     private final WatchRequest request;
     private final Optional<String> token;
     private final Channel channel;
@@ -75,7 +75,7 @@ final class EtcdWatch {
     private EtcdWatch(
             RpcInvoker invoker,
             String action,
-            Needs permission,
+            RequiredPermission permission,
             byte[] prefix,
             long fromRevision,
             Deadline loginDeadline)
@@ -110,7 +110,8 @@ final class EtcdWatch {
         try {
             byte[] prefixBytes = prefix.getBytes(StandardCharsets.UTF_8);
             Deadline loginDeadline = Deadline.after(LOGIN_TIMEOUT, System::nanoTime);
-            EtcdWatch watch = new EtcdWatch(invoker, action, Needs.AGENT_KEYS, prefixBytes, 0, loginDeadline);
+            EtcdWatch watch =
+                    new EtcdWatch(invoker, action, RequiredPermission.AGENT_KEYS, prefixBytes, 0, loginDeadline);
             AsyncWatch asyncWatch = watch.new AsyncWatch(listener);
             ClientCalls.asyncBidiStreamingCall(asyncWatch.call, asyncWatch).onNext(watch.request);
             return asyncWatch;
@@ -124,7 +125,8 @@ final class EtcdWatch {
     static WatchStream read(RpcInvoker invoker, byte[] prefix, long fromRevision, Duration timeout)
             throws EtcdException {
         Deadline deadline = Deadline.after(timeout, System::nanoTime);
-        EtcdWatch watch = new EtcdWatch(invoker, "watch keys", Needs.USER_DATA, prefix, fromRevision, deadline);
+        EtcdWatch watch =
+                new EtcdWatch(invoker, "watch keys", RequiredPermission.USER_DATA, prefix, fromRevision, deadline);
         BlockingClientCall<WatchRequest, WatchBatch> call =
                 ClientCalls.blockingBidiStreamingCall(watch.channel, METHOD, OPTIONS);
         try {

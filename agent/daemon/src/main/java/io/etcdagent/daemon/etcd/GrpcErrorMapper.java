@@ -1,6 +1,6 @@
 package io.etcdagent.daemon.etcd;
 
-import io.etcdagent.daemon.etcd.Credentials.Needs;
+import io.etcdagent.daemon.etcd.Credentials.RequiredPermission;
 import io.etcdagent.daemon.etcd.EtcdException.Kind;
 import io.grpc.Status;
 import io.netty.channel.ConnectTimeoutException;
@@ -56,11 +56,11 @@ record GrpcErrorMapper(URI endpoint, Credentials credentials) {
      * @param action what the call was to do, for operators: "list members"
      * @param timeout its deadline; empty for a stream, which has none
      */
-    EtcdException map(String action, Needs permission, Optional<Duration> timeout, Throwable failure) {
+    EtcdException map(String action, RequiredPermission permission, Optional<Duration> timeout, Throwable failure) {
         Status status = Status.fromThrowable(failure);
         String errorText = Objects.requireNonNullElse(status.getDescription(), "");
         boolean isEtcdError = errorText.startsWith(ETCD_ERROR_PREFIX);
-        if (permission == Needs.USER_DATA && isResponseTooLarge(failure)) {
+        if (permission == RequiredPermission.USER_DATA && isResponseTooLarge(failure)) {
             return exception(
                     Kind.REFUSED,
                     "\"" + action + "\" was given up: an answer is longer than the agent accepts (" + errorText + ")",
@@ -85,9 +85,9 @@ record GrpcErrorMapper(URI endpoint, Credentials credentials) {
     }
 
     /** Describes a watch that etcd cancelled, from the fields of its last {@code WatchResponse}. */
-    EtcdException mapWatchCanceled(String action, Needs permission, long compactRevision, String reason) {
-        String why = compactRevision > 0 ? "compacted up to revision " + compactRevision : reason;
-        String detail = "\"" + action + "\" was given up by etcd: " + (why.isEmpty() ? "no reason given" : why);
+    EtcdException mapWatchCanceled(String action, RequiredPermission permission, long compactRevision, String reason) {
+        String cause = compactRevision > 0 ? "compacted up to revision " + compactRevision : reason;
+        String detail = "\"" + action + "\" was given up by etcd: " + (cause.isEmpty() ? "no reason given" : cause);
         boolean denied = Stream.of("permission denied", "user name is empty", "invalid auth token", "auth store is old")
                 .anyMatch(reason::contains);
         return denied

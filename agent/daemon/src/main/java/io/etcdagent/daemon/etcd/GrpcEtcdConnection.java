@@ -40,7 +40,7 @@ import io.etcd.jetcd.api.RangeRequest.SortOrder;
 import io.etcd.jetcd.api.RangeRequest.SortTarget;
 import io.etcd.jetcd.api.StatusRequest;
 import io.etcd.jetcd.api.TxnResponse;
-import io.etcdagent.daemon.etcd.Credentials.Needs;
+import io.etcdagent.daemon.etcd.Credentials.RequiredPermission;
 import io.etcdagent.daemon.etcd.EtcdException.Kind;
 import io.etcdagent.daemon.time.Deadline;
 import io.etcdagent.protocol.RolesView;
@@ -93,7 +93,7 @@ final class GrpcEtcdConnection implements EtcdConnection {
 
     private final URI endpoint;
     private final EtcdChannel channel;
-    private final RpcInvoker etcd;
+    private final RpcInvoker rpc;
     private final String keyPrefix;
 
     private volatile Optional<CachedCluster> cachedCluster = Optional.empty();
@@ -108,7 +108,7 @@ final class GrpcEtcdConnection implements EtcdConnection {
     GrpcEtcdConnection(URI endpoint, EtcdChannel channel, Credentials credentials) {
         this.endpoint = endpoint;
         this.channel = channel;
-        this.etcd = new RpcInvoker(endpoint, channel, credentials);
+        this.rpc = new RpcInvoker(endpoint, channel, credentials);
         this.keyPrefix = credentials.prefix();
     }
 
@@ -124,7 +124,7 @@ final class GrpcEtcdConnection implements EtcdConnection {
     @Override
     public MemberList members(Duration timeout) throws EtcdException {
         MemberListRequest request = MemberListRequest.getDefaultInstance();
-        MemberListResponse response = etcd.call(ClusterGrpc.getMemberListMethod(), request, "list members", timeout);
+        MemberListResponse response = rpc.call(ClusterGrpc.getMemberListMethod(), request, "list members", timeout);
         return MemberList.of(response.getHeader(), response.getMembersList());
     }
 
@@ -132,7 +132,7 @@ final class GrpcEtcdConnection implements EtcdConnection {
     public MemberStatus status(Duration timeout) throws EtcdException {
         Optional<ManagedChannel> channelBeforeCall = channel.current();
         MemberStatus status = MemberStatus.of(
-                etcd.call(MaintenanceGrpc.getStatusMethod(), StatusRequest.getDefaultInstance(), "status", timeout));
+                rpc.call(MaintenanceGrpc.getStatusMethod(), StatusRequest.getDefaultInstance(), "status", timeout));
         cachedCluster = channelBeforeCall.map(rpcChannel -> new CachedCluster(rpcChannel, status.clusterId()));
         return status;
     }
@@ -149,7 +149,7 @@ final class GrpcEtcdConnection implements EtcdConnection {
     public List<Alarm> alarms(Duration timeout) throws EtcdException {
         AlarmRequest request =
                 AlarmRequest.newBuilder().setAction(AlarmAction.GET).build();
-        return etcd.call(MaintenanceGrpc.getAlarmMethod(), request, "list alarms", timeout).getAlarmsList().stream()
+        return rpc.call(MaintenanceGrpc.getAlarmMethod(), request, "list alarms", timeout).getAlarmsList().stream()
                 .map(Alarm::of)
                 .sorted(Comparator.comparing(Alarm::member).thenComparing(Alarm::kind))
                 .toList();
@@ -164,7 +164,7 @@ final class GrpcEtcdConnection implements EtcdConnection {
                 .build();
         String action =
                 "disarm the alarm " + alarm.kind() + " of " + alarm.member().hex();
-        etcd.call(MaintenanceGrpc.getAlarmMethod(), request, action, timeout);
+        rpc.call(MaintenanceGrpc.getAlarmMethod(), request, action, timeout);
     }
 
     @Override
@@ -175,7 +175,7 @@ final class GrpcEtcdConnection implements EtcdConnection {
                 .setIsLearner(learner)
                 .build();
         String action = "add a member at " + String.join(",", urls);
-        return Member.of(etcd.call(ClusterGrpc.getMemberAddMethod(), request, action, timeout)
+        return Member.of(rpc.call(ClusterGrpc.getMemberAddMethod(), request, action, timeout)
                 .getMember());
     }
 
@@ -184,7 +184,7 @@ final class GrpcEtcdConnection implements EtcdConnection {
         MemberRemoveRequest request =
                 MemberRemoveRequest.newBuilder().setID(member.value()).build();
         MemberRemoveResponse response =
-                etcd.call(ClusterGrpc.getMemberRemoveMethod(), request, "remove member " + member.hex(), timeout);
+                rpc.call(ClusterGrpc.getMemberRemoveMethod(), request, "remove member " + member.hex(), timeout);
         return MemberList.of(response.getHeader(), response.getMembersList());
     }
 
@@ -193,7 +193,7 @@ final class GrpcEtcdConnection implements EtcdConnection {
         MemberPromoteRequest request =
                 MemberPromoteRequest.newBuilder().setID(learner.value()).build();
         MemberPromoteResponse response =
-                etcd.call(ClusterGrpc.getMemberPromoteMethod(), request, "promote learner " + learner.hex(), timeout);
+                rpc.call(ClusterGrpc.getMemberPromoteMethod(), request, "promote learner " + learner.hex(), timeout);
         return MemberList.of(response.getHeader(), response.getMembersList());
     }
 
@@ -201,23 +201,23 @@ final class GrpcEtcdConnection implements EtcdConnection {
     public void moveLeader(MemberId transferee, Duration timeout) throws EtcdException {
         MoveLeaderRequest request =
                 MoveLeaderRequest.newBuilder().setTargetID(transferee.value()).build();
-        etcd.call(MaintenanceGrpc.getMoveLeaderMethod(), request, "move leadership to " + transferee.hex(), timeout);
+        rpc.call(MaintenanceGrpc.getMoveLeaderMethod(), request, "move leadership to " + transferee.hex(), timeout);
     }
 
     @Override
     public void defragment(Duration timeout) throws EtcdException {
         DefragmentRequest request = DefragmentRequest.getDefaultInstance();
-        etcd.call(MaintenanceGrpc.getDefragmentMethod(), request, "defragment", timeout);
+        rpc.call(MaintenanceGrpc.getDefragmentMethod(), request, "defragment", timeout);
     }
 
     @Override
     public void snapshot(SnapshotReceiver receiver, Duration timeout, Duration idleTimeout)
             throws EtcdException, IOException {
         SnapshotDownload snapshot =
-                new SnapshotDownload(etcd.errors(), Deadline.after(timeout, System::nanoTime), idleTimeout);
-        etcd.<Long, IOException>invoke(
+                new SnapshotDownload(rpc.errors(), Deadline.after(timeout, System::nanoTime), idleTimeout);
+        rpc.<Long, IOException>invoke(
                 SnapshotDownload.ACTION,
-                Needs.ROOT,
+                RequiredPermission.ROOT,
                 timeout,
                 (rpcChannel, options) -> snapshot.download(rpcChannel, options, receiver));
     }
@@ -225,7 +225,7 @@ final class GrpcEtcdConnection implements EtcdConnection {
     @Override
     public void linearizableRead(Duration timeout) throws EtcdException {
         try {
-            etcd.call(KVGrpc.getRangeMethod(), singleKeyRequest(HEALTH_KEY), "read through the quorum", timeout);
+            rpc.call(KVGrpc.getRangeMethod(), singleKeyRequest(HEALTH_KEY), "read through the quorum", timeout);
         } catch (EtcdException e) {
             // etcd checks permissions only after a quorum has confirmed the read.
             if (e.kind() != Kind.PERMISSION_DENIED) {
@@ -237,7 +237,7 @@ final class GrpcEtcdConnection implements EtcdConnection {
     @Override
     public long revision(Duration timeout) throws EtcdException {
         // The agent's own role may read this key.
-        return etcd.call(KVGrpc.getRangeMethod(), singleKeyRequest(keyPrefix + "/"), "ask for the revision", timeout)
+        return rpc.call(KVGrpc.getRangeMethod(), singleKeyRequest(keyPrefix + "/"), "ask for the revision", timeout)
                 .getHeader()
                 .getRevision();
     }
@@ -247,7 +247,7 @@ final class GrpcEtcdConnection implements EtcdConnection {
         HashKVRequest request = HashKVRequest.newBuilder().setRevision(revision).build();
         return KvHash.of(
                 revision,
-                etcd.call(MaintenanceGrpc.getHashKVMethod(), request, "hash the keys up to " + revision, timeout));
+                rpc.call(MaintenanceGrpc.getHashKVMethod(), request, "hash the keys up to " + revision, timeout));
     }
 
     @Override
@@ -256,7 +256,7 @@ final class GrpcEtcdConnection implements EtcdConnection {
                 .setRevision(revision)
                 .setPhysical(true)
                 .build();
-        etcd.call(KVGrpc.getCompactMethod(), request, "compact up to revision " + revision, timeout);
+        rpc.call(KVGrpc.getCompactMethod(), request, "compact up to revision " + revision, timeout);
     }
 
     @Override
@@ -277,7 +277,7 @@ final class GrpcEtcdConnection implements EtcdConnection {
     }
 
     private List<KeyValue> keyValues(RangeRequest request, String action, Duration timeout) throws EtcdException {
-        return etcd.call(KVGrpc.getRangeMethod(), request, action, timeout).getKvsList().stream()
+        return rpc.call(KVGrpc.getRangeMethod(), request, action, timeout).getKvsList().stream()
                 .map(KeyValue::of)
                 .toList();
     }
@@ -289,7 +289,7 @@ final class GrpcEtcdConnection implements EtcdConnection {
     @Override
     public Transaction.Outcome commit(Transaction transaction, Duration timeout) throws EtcdException {
         TxnResponse response =
-                etcd.call(KVGrpc.getTxnMethod(), transaction.toRequest(), "commit a transaction", timeout);
+                rpc.call(KVGrpc.getTxnMethod(), transaction.toRequest(), "commit a transaction", timeout);
         return new Transaction.Outcome(
                 response.getSucceeded(), response.getHeader().getRevision());
     }
@@ -309,7 +309,8 @@ final class GrpcEtcdConnection implements EtcdConnection {
         canceller.accept(() -> context.cancel(new CancellationException("nobody wants the keys any more")));
         Context previousContext = context.attach();
         try {
-            return Optional.of(etcd.call(PAGE_METHOD, request, "read keys", Needs.USER_DATA, timeout, maxBytes));
+            return Optional.of(
+                    rpc.call(PAGE_METHOD, request, "read keys", RequiredPermission.USER_DATA, timeout, maxBytes));
         } catch (EtcdException e) {
             if (GrpcErrorMapper.isResponseTooLarge(e.getCause())) {
                 return Optional.empty();
@@ -322,12 +323,12 @@ final class GrpcEtcdConnection implements EtcdConnection {
 
     @Override
     public WatchStream changes(byte[] prefix, long fromRevision, Duration timeout) throws EtcdException {
-        return EtcdWatch.read(etcd, prefix, fromRevision, timeout);
+        return EtcdWatch.read(rpc, prefix, fromRevision, timeout);
     }
 
     @Override
     public Watch watch(String prefix, WatchListener listener) {
-        return EtcdWatch.listen(etcd, prefix, listener);
+        return EtcdWatch.listen(rpc, prefix, listener);
     }
 
     @Override
@@ -335,7 +336,7 @@ final class GrpcEtcdConnection implements EtcdConnection {
         LeaseGrantRequest request = LeaseGrantRequest.newBuilder()
                 .setTTL(Math.max(1, timeToLive.plusSeconds(1).minusNanos(1).toSeconds()))
                 .build();
-        return new LeaseId(etcd.call(LeaseGrpc.getLeaseGrantMethod(), request, "grant a lease", timeout)
+        return new LeaseId(rpc.call(LeaseGrpc.getLeaseGrantMethod(), request, "grant a lease", timeout)
                 .getID());
     }
 
@@ -344,13 +345,13 @@ final class GrpcEtcdConnection implements EtcdConnection {
         LeaseKeepAliveRequest request =
                 LeaseKeepAliveRequest.newBuilder().setID(lease.value()).build();
         String action = "renew lease " + lease.hex();
-        return etcd.invoke(action, Needs.AGENT_KEYS, timeout, (rpcChannel, options) -> {
+        return rpc.invoke(action, RequiredPermission.AGENT_KEYS, timeout, (rpcChannel, options) -> {
             // etcd answers the requests of this stream one by one, and ends the stream once we have ended our side. So
             // one request followed by the end gives one response and the end.
             Iterator<LeaseKeepAliveResponse> responses = ClientCalls.blockingServerStreamingCall(
                     rpcChannel, LeaseGrpc.getLeaseKeepAliveMethod(), options, request);
             if (!responses.hasNext()) {
-                throw etcd.errors().exception(Kind.UNREACHABLE, "\"" + action + "\" ended without an answer", null);
+                throw rpc.errors().exception(Kind.UNREACHABLE, "\"" + action + "\" ended without an answer", null);
             }
             long seconds = responses.next().getTTL();
             responses.forEachRemaining(unexpected -> {});
@@ -362,7 +363,7 @@ final class GrpcEtcdConnection implements EtcdConnection {
     }
 
     private EtcdException expired(LeaseId lease) {
-        return etcd.errors().exception(Kind.NOT_FOUND, "lease " + lease.hex() + " has expired", null);
+        return rpc.errors().exception(Kind.NOT_FOUND, "lease " + lease.hex() + " has expired", null);
     }
 
     @Override
@@ -370,7 +371,7 @@ final class GrpcEtcdConnection implements EtcdConnection {
         LeaseRevokeRequest request =
                 LeaseRevokeRequest.newBuilder().setID(lease.value()).build();
         try {
-            etcd.call(LeaseGrpc.getLeaseRevokeMethod(), request, "revoke lease " + lease.hex(), timeout);
+            rpc.call(LeaseGrpc.getLeaseRevokeMethod(), request, "revoke lease " + lease.hex(), timeout);
         } catch (EtcdException e) {
             if (e.kind() != Kind.NOT_FOUND) {
                 throw e;
@@ -380,11 +381,11 @@ final class GrpcEtcdConnection implements EtcdConnection {
 
     @Override
     public List<LeaseId> leases(Duration timeout) throws EtcdException {
-        return etcd.call(
+        return rpc.call(
                 LEASES_METHOD,
                 Empty.getDefaultInstance(),
                 "list leases",
-                Needs.USER_DATA,
+                RequiredPermission.USER_DATA,
                 timeout,
                 MAX_LEASE_RESPONSE_BYTES);
     }
@@ -430,11 +431,11 @@ final class GrpcEtcdConnection implements EtcdConnection {
                 .setKeys(withKeys)
                 .build();
         String action = "ask for lease " + lease.hex();
-        LeaseTimeToLiveResponse response = etcd.call(
+        LeaseTimeToLiveResponse response = rpc.call(
                 LeaseGrpc.getLeaseTimeToLiveMethod(),
                 request,
                 action,
-                Needs.USER_DATA,
+                RequiredPermission.USER_DATA,
                 timeout,
                 MAX_LEASE_RESPONSE_BYTES);
         if (response.getTTL() < 0) {
@@ -453,12 +454,12 @@ final class GrpcEtcdConnection implements EtcdConnection {
         Deadline deadline = Deadline.after(timeout, System::nanoTime);
         AuthUserListRequest listRequest = AuthUserListRequest.getDefaultInstance();
         List<UserView> users = new ArrayList<>();
-        for (String name : etcd.call(AuthGrpc.getUserListMethod(), listRequest, "list users", timeout)
+        for (String name : rpc.call(AuthGrpc.getUserListMethod(), listRequest, "list users", timeout)
                 .getUsersList()) {
             AuthUserGetRequest getRequest =
                     AuthUserGetRequest.newBuilder().setName(name).build();
             AuthUserGetResponse user =
-                    etcd.call(AuthGrpc.getUserGetMethod(), getRequest, "show user " + name, deadline.remaining());
+                    rpc.call(AuthGrpc.getUserGetMethod(), getRequest, "show user " + name, deadline.remaining());
             users.add(new UserView(name, List.copyOf(user.getRolesList())));
         }
         return new UsersView(users);
@@ -469,12 +470,12 @@ final class GrpcEtcdConnection implements EtcdConnection {
         Deadline deadline = Deadline.after(timeout, System::nanoTime);
         AuthRoleListRequest listRequest = AuthRoleListRequest.getDefaultInstance();
         List<RoleView> roles = new ArrayList<>();
-        for (String name : etcd.call(AuthGrpc.getRoleListMethod(), listRequest, "list roles", timeout)
+        for (String name : rpc.call(AuthGrpc.getRoleListMethod(), listRequest, "list roles", timeout)
                 .getRolesList()) {
             AuthRoleGetRequest getRequest =
                     AuthRoleGetRequest.newBuilder().setRole(name).build();
             AuthRoleGetResponse role =
-                    etcd.call(AuthGrpc.getRoleGetMethod(), getRequest, "show role " + name, deadline.remaining());
+                    rpc.call(AuthGrpc.getRoleGetMethod(), getRequest, "show role " + name, deadline.remaining());
             roles.add(new RoleView(
                     name,
                     role.getPermList().stream().map(GrpcEtcdConnection::toView).toList()));

@@ -11,10 +11,10 @@ public final class KeyPage {
     private final RangeResponse response;
     private final int length;
 
-    /** @param answer a serialized {@code RangeResponse}; nobody may change the array afterwards */
-    KeyPage(byte[] answer) throws IOException {
-        response = RangeResponse.parseFrom(RawMarshaller.zeroCopyInput(answer));
-        length = answer.length;
+    /** @param bytes a serialized {@code RangeResponse}; nobody may change the array afterwards */
+    KeyPage(byte[] bytes) throws IOException {
+        response = RangeResponse.parseFrom(RawMarshaller.zeroCopyInput(bytes));
+        length = bytes.length;
     }
 
     /** The end of the range of all keys with a prefix; for an empty prefix, the key that means no end. */

@@ -2,7 +2,7 @@ package io.etcdagent.daemon.etcd;
 
 import io.etcd.jetcd.api.AuthGrpc;
 import io.etcd.jetcd.api.AuthenticateRequest;
-import io.etcdagent.daemon.etcd.Credentials.Needs;
+import io.etcdagent.daemon.etcd.Credentials.RequiredPermission;
 import io.etcdagent.daemon.etcd.EtcdException.Kind;
 import io.etcdagent.daemon.time.Deadline;
 import io.grpc.CallOptions;
@@ -68,7 +68,7 @@ final class RpcInvoker {
      * @param action what the call does, for operators: "list members"
      */
     <Q, A> A call(MethodDescriptor<Q, A> method, Q request, String action, Duration timeout) throws EtcdException {
-        Needs permission = Needs.forService(String.valueOf(method.getServiceName()));
+        RequiredPermission permission = RequiredPermission.forService(String.valueOf(method.getServiceName()));
         return call(method, request, action, permission, timeout, DEFAULT_MAX_RESPONSE_BYTES);
     }
 
@@ -78,7 +78,12 @@ final class RpcInvoker {
      * @param maxBytes the limit for the response
      */
     <Q, A> A call(
-            MethodDescriptor<Q, A> method, Q request, String action, Needs permission, Duration timeout, int maxBytes)
+            MethodDescriptor<Q, A> method,
+            Q request,
+            String action,
+            RequiredPermission permission,
+            Duration timeout,
+            int maxBytes)
             throws EtcdException {
         return invoke(
                 action,
@@ -97,7 +102,7 @@ final class RpcInvoker {
      * Makes a call. If etcd refuses it for lack of a valid token, logs in and makes the call again. That is safe,
      * because etcd checks the token before it does anything.
      */
-    <T, X extends Exception> T invoke(String action, Needs permission, Duration timeout, Rpc<T, X> rpc)
+    <T, X extends Exception> T invoke(String action, RequiredPermission permission, Duration timeout, Rpc<T, X> rpc)
             throws EtcdException, X {
         Deadline deadline = Deadline.after(timeout, System::nanoTime);
         Optional<String> usedToken = token;

@@ -11,7 +11,7 @@ import io.etcdagent.daemon.preflight.PreflightFinding.Kind;
 import io.etcdagent.daemon.storage.AtomicFile;
 import io.etcdagent.datadir.CorruptionException;
 import io.etcdagent.datadir.MemberFiles;
-import io.etcdagent.datadir.backend.KeyStore;
+import io.etcdagent.datadir.backend.MvccStore;
 import io.etcdagent.datadir.wal.LockTable;
 import io.etcdagent.datadir.wal.WalReader;
 import io.etcdagent.datadir.wal.WalRecord;
@@ -248,7 +248,7 @@ final class DataCheck {
      */
     static Optional<EtcdVersion> storedClusterVersion(EtcdSettings settings) {
         try {
-            return KeyStore.read(databaseFile(settings), KeyStore::clusterVersion)
+            return MvccStore.read(databaseFile(settings), MvccStore::clusterVersion)
                     .value()
                     .flatMap(EtcdVersion::parse);
         } catch (IOException | CorruptionException e) {

@@ -2,7 +2,7 @@ package io.etcdagent.daemon.etcd;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
-import io.etcdagent.daemon.etcd.Credentials.Needs;
+import io.etcdagent.daemon.etcd.Credentials.RequiredPermission;
 import java.nio.file.Path;
 import java.util.Optional;
 import org.junit.jupiter.api.Test;
@@ -26,15 +26,15 @@ class CredentialsTest {
         "etcdserverpb.Lease, KEYS",
         "etcdserverpb.Watch, KEYS",
     })
-    void forService_mapsServiceToPermission(String service, Needs expected) {
-        assertEquals(expected, Needs.forService(service));
+    void forService_mapsServiceToPermission(String service, RequiredPermission expected) {
+        assertEquals(expected, RequiredPermission.forService(service));
     }
 
     @Test
     void remedy_rootRequired_grantsRootRole() {
         assertEquals(
                 "This version of etcd requires the root role: etcdctl user grant-role watchman root",
-                CREDENTIALS.remedy(Needs.ROOT, "etcdserver: permission denied"));
+                CREDENTIALS.remedy(RequiredPermission.ROOT, "etcdserver: permission denied"));
     }
 
     @Test
@@ -42,6 +42,6 @@ class CredentialsTest {
         assertEquals(
                 "Grant it: etcdctl role add etcd-agent; etcdctl role grant-permission etcd-agent --prefix=true readwrite"
                         + " /ours/; etcdctl user add watchman; etcdctl user grant-role watchman etcd-agent",
-                CREDENTIALS.remedy(Needs.AGENT_KEYS, "etcdserver: permission denied"));
+                CREDENTIALS.remedy(RequiredPermission.AGENT_KEYS, "etcdserver: permission denied"));
     }
 }

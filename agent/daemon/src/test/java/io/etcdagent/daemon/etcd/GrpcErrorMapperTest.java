@@ -21,7 +21,8 @@ class GrpcErrorMapperTest {
             URI.create("http://127.0.0.1:2379"), new Credentials(Optional.empty(), Optional.empty(), "/etcd-agent"));
 
     private EtcdException map(Status status) {
-        return mapper.map("get a", Credentials.Needs.AGENT_KEYS, Optional.of(TIMEOUT), status.asRuntimeException());
+        return mapper.map(
+                "get a", Credentials.RequiredPermission.AGENT_KEYS, Optional.of(TIMEOUT), status.asRuntimeException());
     }
 
     @ParameterizedTest
@@ -101,18 +102,22 @@ class GrpcErrorMapperTest {
      */
     @Test
     void mapWatchCanceled_reportsReason() {
-        EtcdException compacted = mapper.mapWatchCanceled("watch a", Credentials.Needs.AGENT_KEYS, 7, "");
+        EtcdException compacted = mapper.mapWatchCanceled("watch a", Credentials.RequiredPermission.AGENT_KEYS, 7, "");
         assertEquals(Kind.COMPACTED, compacted.kind());
         assertEquals(
                 "http://127.0.0.1:2379: \"watch a\" was given up by etcd: compacted up to revision 7",
                 compacted.getMessage());
         assertEquals(
                 Kind.PERMISSION_DENIED,
-                mapper.mapWatchCanceled("watch a", Credentials.Needs.AGENT_KEYS, 0, "etcdserver: permission denied")
+                mapper.mapWatchCanceled(
+                                "watch a",
+                                Credentials.RequiredPermission.AGENT_KEYS,
+                                0,
+                                "etcdserver: permission denied")
                         .kind());
         assertEquals(
                 "http://127.0.0.1:2379: \"watch a\" was given up by etcd: no reason given",
-                mapper.mapWatchCanceled("watch a", Credentials.Needs.AGENT_KEYS, 0, "")
+                mapper.mapWatchCanceled("watch a", Credentials.RequiredPermission.AGENT_KEYS, 0, "")
                         .getMessage());
     }
 }

@@ -57,14 +57,14 @@ class CorruptDatabaseIT {
         Path file = Files.write(directory.resolve("db"), bytes);
         long startNanos = System.nanoTime();
         boolean valid = true;
-        for (KeyStore.Reading<?> query : List.<KeyStore.Reading<?>>of(
-                KeyStore::check,
-                KeyStore::info,
-                KeyStore::members,
-                KeyStore::leases,
+        for (MvccStore.Query<?> query : List.<MvccStore.Query<?>>of(
+                MvccStore::check,
+                MvccStore::info,
+                MvccStore::members,
+                MvccStore::leases,
                 store -> store.history(OptionalLong.empty(), new byte[] {'a'}, true))) {
             try {
-                Object value = KeyStore.read(file, query).value();
+                Object value = MvccStore.read(file, query).value();
                 valid &= !(value instanceof BoltCheck.CheckResult result) || result.valid();
             } catch (CorruptionException e) {
                 assertFalse(e.corruption().problem().isBlank());

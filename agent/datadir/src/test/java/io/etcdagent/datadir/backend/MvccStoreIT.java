@@ -6,7 +6,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcd.jetcd.api.KeyValue;
 import io.etcdagent.datadir.CorruptionException;
-import io.etcdagent.datadir.backend.KeyStore.Change;
+import io.etcdagent.datadir.backend.MvccStore.Change;
 import io.etcdagent.datadir.testing.EtcdFixture;
 import io.etcdagent.datadir.testing.StoreWriter;
 import io.etcdagent.testkit.Await;
@@ -41,8 +41,8 @@ class MvccStoreIT {
     Path directory;
 
     /** Reads from a file, which must be undamaged. */
-    private static <T> T read(Path file, KeyStore.Reading<T> query) throws IOException, CorruptionException {
-        KeyStore.Result<T> result = KeyStore.read(file, query);
+    private static <T> T read(Path file, MvccStore.Query<T> query) throws IOException, CorruptionException {
+        MvccStore.QueryResult<T> result = MvccStore.read(file, query);
         assertEquals(List.of(), result.corruptions().retained());
         return result.value();
     }
@@ -79,8 +79,8 @@ class MvccStoreIT {
             etcd.member().stop();
 
             Map<Long, Set<String>> actual = new TreeMap<>();
-            for (KeyStore.Lease lease :
-                    read(etcd.databaseFile(), KeyStore::leases).leases()) {
+            for (MvccStore.Lease lease :
+                    read(etcd.databaseFile(), MvccStore::leases).leases()) {
                 assertEquals(lease.id() == unusedLease, lease.ttl() == 77);
                 actual.put(
                         lease.id(),
@@ -88,7 +88,7 @@ class MvccStoreIT {
                                 lease.keys().stream().map(MvccStoreIT::latin1).toList()));
             }
             assertEquals(expectedLeases, actual);
-            KeyStore.Members members = read(etcd.databaseFile(), KeyStore::members);
+            MvccStore.Members members = read(etcd.databaseFile(), MvccStore::members);
             assertEquals(List.of(removed), members.removed());
             assertEquals(
                     Set.of(member + " false " + etcd.member().peerUrl(), learner + " true http://127.0.0.1:3"),
@@ -96,11 +96,11 @@ class MvccStoreIT {
                             .map(stored -> stored.id() + " " + stored.learner() + " "
                                     + stored.peerUrls().get(0))
                             .collect(Collectors.toSet()));
-            KeyStore.Info info = read(etcd.databaseFile(), KeyStore::info);
+            MvccStore.Info info = read(etcd.databaseFile(), MvccStore::info);
             assertEquals(first, info.compacted());
             assertTrue(info.compactionFinished());
             assertTrue(info.consistentIndex().orElseThrow() > info.revision());
-            BoltCheck.CheckResult check = read(etcd.databaseFile(), KeyStore::check);
+            BoltCheck.CheckResult check = read(etcd.databaseFile(), MvccStore::check);
             assertTrue(check.valid(), check::toString);
         }
     }
@@ -123,7 +123,7 @@ class MvccStoreIT {
         Await.until(
                 "all is committed",
                 TIMEOUT,
-                () -> read(etcd.databaseFile(), KeyStore::info).revision() == latest);
+                () -> read(etcd.databaseFile(), MvccStore::info).revision() == latest);
         assertEquals(withoutValues(etcd.keys(latest)), keys(etcd.databaseFile(), latest));
         assertEquals(withoutValues(etcd.keys(olderRevision)), keys(etcd.databaseFile(), olderRevision));
         KeyValue mostModified = Collections.max(etcd.keys(latest), Comparator.comparing(KeyValue::getVersion));
@@ -195,7 +195,7 @@ class MvccStoreIT {
                         .put("b", "1")
                         .delete("b")
                         .write());
-        List<KeyStore.Key> keys = read(file, store -> store.keys(OptionalLong.empty(), new byte[0]))
+        List<MvccStore.Key> keys = read(file, store -> store.keys(OptionalLong.empty(), new byte[0]))
                 .keys();
         assertEquals(
                 List.of("a 3 older 3", "b 0 older 2, deleted"),
@@ -211,10 +211,10 @@ class MvccStoreIT {
         Path file = Files.write(
                 directory.resolve("db"), store.bump(1000).compacted(2003).write());
 
-        assertEquals(List.of(), read(file, KeyStore::check).corruptions());
-        assertEquals(2003, read(file, KeyStore::info).revision());
+        assertEquals(List.of(), read(file, MvccStore::check).corruptions());
+        assertEquals(2003, read(file, MvccStore::info).revision());
         assertEquals(List.of("a 2 2 1 0 1", "b 1003 1003 1 0 1"), keys(file, 2003));
-        assertEquals(List.of(), read(file, KeyStore::leases).leases());
+        assertEquals(List.of(), read(file, MvccStore::leases).leases());
     }
 
     @Test
@@ -223,7 +223,7 @@ class MvccStoreIT {
                 directory.resolve("db"),
                 new StoreWriter().put("a", "1").compacted(2).bump(1).write());
 
-        assertEquals(1, read(file, KeyStore::check).corruptions().size());
+        assertEquals(1, read(file, MvccStore::check).corruptions().size());
     }
 
     /** Simulates commits with two files, one with a single key and one with many, which overwrite each other. */
@@ -238,8 +238,8 @@ class MvccStoreIT {
         Path file = Files.write(directory.resolve("db"), before);
         int[] attempts = {0};
 
-        List<KeyStore.Key> keys = read(file, store -> {
-            List<KeyStore.Key> actual =
+        List<MvccStore.Key> keys = read(file, store -> {
+            List<MvccStore.Key> actual =
                     store.keys(OptionalLong.empty(), new byte[0]).keys();
             if (attempts[0]++ == 0) {
                 Files.write(file, after);

@@ -13,7 +13,7 @@ import io.etcdagent.datadir.Corruption;
 import io.etcdagent.datadir.CorruptionException;
 import io.etcdagent.datadir.MemberFiles;
 import io.etcdagent.datadir.StoredMember;
-import io.etcdagent.datadir.backend.KeyStore;
+import io.etcdagent.datadir.backend.MvccStore;
 import io.etcdagent.datadir.wal.LockTable;
 import io.etcdagent.datadir.wal.WalReader;
 import io.etcdagent.datadir.wal.WalRecord;
@@ -169,9 +169,9 @@ public final class RestoredData {
     DataSource source(Optional<String> backup) {
         try {
             Path file = sourceFile(backup);
-            KeyStore.Info info = KeyStore.read(file, KeyStore::info).value();
+            MvccStore.Info info = MvccStore.read(file, MvccStore::info).value();
             List<StoredMember> members =
-                    KeyStore.read(file, KeyStore::members).value().members();
+                    MvccStore.read(file, MvccStore::members).value().members();
             // The names of the members distinguish the backups of several clusters.
             List<String> names =
                     members.stream().map(StoredMember::name).distinct().toList();
@@ -196,7 +196,7 @@ public final class RestoredData {
     /** What is wrong with that data; empty if nothing is. All of it is read, which can take long. */
     Optional<String> findCorruption(Optional<String> backup) {
         try {
-            return KeyStore.read(sourceFile(backup), KeyStore::check).value().corruptions().stream()
+            return MvccStore.read(sourceFile(backup), MvccStore::check).value().corruptions().stream()
                     .findFirst()
                     .map(Corruption::toString);
         } catch (CorruptionException e) {
@@ -220,7 +220,7 @@ public final class RestoredData {
                         : String.valueOf(failure.getMessage());
     }
 
-    private Optional<String> findBlocker(KeyStore.Info info) throws IOException {
+    private Optional<String> findBlocker(MvccStore.Info info) throws IOException {
         // Only etcd 3.6 and newer write a storage version, and their etcdctl cannot restore snapshots.
         boolean requiresEtcdutl = info.storageVersion().isPresent();
         if (findProgram()
@@ -340,7 +340,7 @@ public final class RestoredData {
                             .orElse("exit status " + result.exit()));
         }
         try {
-            return KeyStore.read(database, KeyStore::info).value().revision();
+            return MvccStore.read(database, MvccStore::info).value().revision();
         } catch (CorruptionException e) {
             throw new IOException("the data restored from " + file + " is unreadable: " + e.getMessage(), e);
         }

@@ -29,17 +29,17 @@ import org.jspecify.annotations.Nullable;
  * file open: {@link #read} returns the state after one commit, or fails. Damaged parts are reported, and the rest is
  * returned. All keys are held in memory, as in etcd itself.
  */
-public final class KeyStore {
+public final class MvccStore {
 
     /** How often a read is tried if etcd commits meanwhile, which it does ten times a second at most. */
-    private static final int TRIES = 3;
+    private static final int MAX_ATTEMPTS = 3;
 
-    private static final int REVISION = 17;
+    private static final int REVISION_BYTES = 17;
 
     private final BoltFile file;
     private final CorruptionCollector corruptions = new CorruptionCollector();
 
-    private KeyStore(BoltFile file) {
+    private MvccStore(BoltFile file) {
         this.file = file;
     }
 
@@ -47,8 +47,8 @@ public final class KeyStore {
      * Reads something from the file. It may be called several times, and must not read anything after it has returned.
      */
     @FunctionalInterface
-    public interface Reading<T> {
-        T from(KeyStore store) throws IOException, CorruptionException;
+    public interface Query<T> {
+        T apply(MvccStore store) throws IOException, CorruptionException;
     }
 
     /**
@@ -56,7 +56,7 @@ public final class KeyStore {
      *
      * @param corruptions the damaged parts, which are missing in the value
      */
-    public record Result<T>(T value, CorruptionCollector corruptions) {}
+    public record QueryResult<T>(T value, CorruptionCollector corruptions) {}
 
     /**
      * Reads from a file in its state after one commit.
@@ -64,14 +64,14 @@ public final class KeyStore {
      * @throws IOException if the file does not exist or may not be read, or if etcd commits faster than it can be read
      * @throws CorruptionException if the damage makes the data unreachable
      */
-    public static <T> Result<T> read(Path path, Reading<T> reading) throws IOException, CorruptionException {
-        for (int tries = 0; tries < TRIES; tries++) {
+    public static <T> QueryResult<T> read(Path path, Query<T> query) throws IOException, CorruptionException {
+        for (int attempt = 0; attempt < MAX_ATTEMPTS; attempt++) {
             try (BoltFile file = BoltFile.open(path)) {
                 try {
-                    KeyStore store = new KeyStore(file);
-                    T value = reading.from(store);
+                    MvccStore store = new MvccStore(file);
+                    T value = query.apply(store);
                     if (file.isUnchanged()) {
-                        return new Result<>(value, store.corruptions);
+                        return new QueryResult<>(value, store.corruptions);
                     }
                 } catch (IOException | CorruptionException e) {
                     if (file.isUnchanged()) {
@@ -128,7 +128,7 @@ public final class KeyStore {
         Map<String, ByteString> values = values("meta");
 
         List<String> alarms = new ArrayList<>();
-        walk("alarm", (key, value) -> alarms.add(alarm(key)));
+        walk("alarm", (key, value) -> alarms.add(parseAlarm(key)));
         long[] leases = {0};
         long leaseBytes = file.walk("lease", (key, value) -> leases[0]++, corruptions);
         Compaction compaction = compaction();
@@ -140,7 +140,7 @@ public final class KeyStore {
                 meta.highWater() * meta.pageSize(),
                 number(values.get("consistent_index")),
                 number(values.get("term")),
-                newest(compaction),
+                latestRevision(compaction),
                 compaction.revision(),
                 compaction.finished(),
                 clusterVersion(),
@@ -177,20 +177,20 @@ public final class KeyStore {
     /**
      * The keys at a revision.
      *
-     * @param wanted empty for the newest
+     * @param requestedRevision empty for the newest
      * @throws IOException if the revision is compacted, or not in the file yet
      */
-    public Keys keys(OptionalLong wanted, byte[] prefix) throws IOException, CorruptionException {
-        long revision = revision(wanted);
-        ByteString begin = ByteString.copyFrom(prefix);
-        Map<ByteString, Key> newest = new HashMap<>();
-        changes(revision, change -> {
-            if (change.key().startsWith(begin)) {
-                Key before = newest.get(change.key());
+    public Keys keys(OptionalLong requestedRevision, byte[] prefix) throws IOException, CorruptionException {
+        long revision = revision(requestedRevision);
+        ByteString keyPrefix = ByteString.copyFrom(prefix);
+        Map<ByteString, Key> latest = new HashMap<>();
+        forEachChange(revision, change -> {
+            if (change.key().startsWith(keyPrefix)) {
+                Key previous = latest.get(change.key());
                 // A change shares the memory of its page. Copying the name frees the page.
-                byte[] name = before == null ? change.key().toByteArray() : before.name();
-                long older = before == null ? 0 : before.olderBytes() + name.length + before.valueSize();
-                newest.put(
+                byte[] name = previous == null ? change.key().toByteArray() : previous.name();
+                long olderBytes = previous == null ? 0 : previous.olderBytes() + name.length + previous.valueSize();
+                latest.put(
                         UnsafeByteOperations.unsafeWrap(name),
                         new Key(
                                 name,
@@ -200,11 +200,11 @@ public final class KeyStore {
                                 change.lease(),
                                 change.value().size(),
                                 change.deleted(),
-                                older));
+                                olderBytes));
             }
         });
-        List<Key> keys = new ArrayList<>(newest.values());
-        newest.clear();
+        List<Key> keys = new ArrayList<>(latest.values());
+        latest.clear();
         keys.sort(Comparator.comparing(Key::name, Arrays::compareUnsigned));
         return new Keys(revision, keys);
     }
@@ -228,7 +228,7 @@ public final class KeyStore {
             long lease) {
 
         /** Whether the numbers fit together. That finds damage that protobuf does not notice. */
-        private boolean plausible() {
+        private boolean isConsistent() {
             return deleted
                     || (modRevision == revision
                             && createRevision > 0
@@ -244,17 +244,18 @@ public final class KeyStore {
     /**
      * The changes of a key that are still in the file.
      *
-     * @param wanted the last revision; empty for the newest
-     * @param all false for the last change only
+     * @param requestedRevision the last revision; empty for the newest
+     * @param allChanges false for the last change only
      * @throws IOException if the revision is compacted, or not in the file yet
      */
-    public History history(OptionalLong wanted, byte[] name, boolean all) throws IOException, CorruptionException {
-        long revision = revision(wanted);
+    public History history(OptionalLong requestedRevision, byte[] name, boolean allChanges)
+            throws IOException, CorruptionException {
+        long revision = revision(requestedRevision);
         ByteString key = ByteString.copyFrom(name);
         List<Change> history = new ArrayList<>();
-        changes(revision, change -> {
+        forEachChange(revision, change -> {
             if (change.key().equals(key)) {
-                if (!all) {
+                if (!allChanges) {
                     history.clear();
                 }
                 history.add(change);
@@ -325,8 +326,8 @@ public final class KeyStore {
                     if (isRevisionBump(key, value)) {
                         return;
                     }
-                    Change change = change(key, value);
-                    if (!change.plausible()) {
+                    Change change = parseChange(key, value);
+                    if (!change.isConsistent()) {
                         throw new IOException("revision " + change.revision() + " says that it is revision "
                                 + change.modRevision() + ", version " + change.version() + " of a key created at "
                                 + change.createRevision());
@@ -334,19 +335,19 @@ public final class KeyStore {
                 }
                 case "lease" -> lease(key, value);
                 case "members" -> StoredMember.read(key.toStringUtf8(), value);
-                case "alarm" -> alarm(key);
+                case "alarm" -> parseAlarm(key);
                 default -> {}
             }
         });
     }
 
     /** Visits the changes in the file up to a revision, in order. */
-    private void changes(long revision, Consumer<Change> visitor) throws IOException, CorruptionException {
+    private void forEachChange(long revision, Consumer<Change> visitor) throws IOException, CorruptionException {
         walk("key", (key, value) -> {
             if (isRevisionBump(key, value)) {
                 return;
             }
-            Change change = change(key, value);
+            Change change = parseChange(key, value);
             if (change.revision() <= revision) {
                 visitor.accept(change);
             }
@@ -360,7 +361,7 @@ public final class KeyStore {
     private boolean isRevisionBump(ByteString key, ByteString value) throws IOException {
         try {
             return value.isEmpty()
-                    && key.size() == REVISION
+                    && key.size() == REVISION_BYTES
                     && mainRevision(key) <= compaction().revision();
         } catch (CorruptionException e) {
             throw new IOException("an entry is empty, and the compacted revision cannot be read", e);
@@ -368,16 +369,16 @@ public final class KeyStore {
     }
 
     /** The wanted revision, or the newest one. Fails if the file does not contain it. */
-    private long revision(OptionalLong wanted) throws IOException, CorruptionException {
+    private long revision(OptionalLong requestedRevision) throws IOException, CorruptionException {
         Compaction compaction = compaction();
-        long newest = newest(compaction);
-        long revision = wanted.orElse(newest);
+        long latest = latestRevision(compaction);
+        long revision = requestedRevision.orElse(latest);
         if (revision < compaction.revision()) {
             throw new IOException(
                     "revision " + revision + " has been compacted; the oldest one left is " + compaction.revision());
         }
-        if (revision > newest) {
-            throw new IOException("revision " + revision + " is not in this file; the newest is " + newest);
+        if (revision > latest) {
+            throw new IOException("revision " + revision + " is not in this file; the newest is " + latest);
         }
         return revision;
     }
@@ -398,19 +399,19 @@ public final class KeyStore {
     }
 
     /** The revision of the last entry; if damage makes that unreachable, of the last entry that can be read. */
-    private long newest(Compaction compaction) throws IOException, CorruptionException {
+    private long latestRevision(Compaction compaction) throws IOException, CorruptionException {
         // A new store has revision 1, at which nothing was changed.
-        long[] newest = {Math.max(1, compaction.revision())};
+        long[] latest = {Math.max(1, compaction.revision())};
         try {
             Optional<ByteString> last = file.lastKey("key");
             if (last.isEmpty() || isRevision(last.get())) {
-                return Math.max(newest[0], last.map(KeyStore::bigEndian).orElse(0L));
+                return Math.max(latest[0], last.map(MvccStore::bigEndian).orElse(0L));
             }
         } catch (CorruptionException e) {
             // The walk reports the damage.
         }
-        walk("key", (key, value) -> newest[0] = Math.max(newest[0], mainRevision(key)));
-        return newest[0];
+        walk("key", (key, value) -> latest[0] = Math.max(latest[0], mainRevision(key)));
+        return latest[0];
     }
 
     private void walk(String bucket, BoltFile.EntryVisitor visitor) throws IOException, CorruptionException {
@@ -429,8 +430,8 @@ public final class KeyStore {
      * t at the end for a deletion.
      */
     private static boolean isRevision(ByteString key) {
-        boolean deletes = key.size() == REVISION + 1 && key.byteAt(REVISION) == 't';
-        return (key.size() == REVISION || deletes) && key.byteAt(8) == '_' && key.byteAt(0) >= 0;
+        boolean isTombstone = key.size() == REVISION_BYTES + 1 && key.byteAt(REVISION_BYTES) == 't';
+        return (key.size() == REVISION_BYTES || isTombstone) && key.byteAt(8) == '_' && key.byteAt(0) >= 0;
     }
 
     private static long mainRevision(ByteString key) throws IOException {
@@ -441,17 +442,17 @@ public final class KeyStore {
         return bigEndian(key);
     }
 
-    private static long bigEndian(ByteString eightBytes) {
-        return eightBytes.asReadOnlyByteBuffer().getLong();
+    private static long bigEndian(ByteString bytes) {
+        return bytes.asReadOnlyByteBuffer().getLong();
     }
 
     /** Reads mvccpb.KeyValue, stored under its revision. */
-    private static Change change(ByteString entryKey, ByteString entryValue) throws IOException {
+    private static Change parseChange(ByteString entryKey, ByteString entryValue) throws IOException {
         long revision = mainRevision(entryKey);
         ByteString key = ByteString.EMPTY;
         ByteString value = ByteString.EMPTY;
-        long create = 0;
-        long mod = 0;
+        long createRevision = 0;
+        long modRevision = 0;
         long version = 0;
         long lease = 0;
         CodedInputStream fields = entryValue.newCodedInput();
@@ -459,8 +460,8 @@ public final class KeyStore {
         for (int tag = fields.readTag(); tag != 0; tag = fields.readTag()) {
             switch (tag) {
                 case (1 << 3) | 2 -> key = fields.readBytes();
-                case 2 << 3 -> create = fields.readInt64();
-                case 3 << 3 -> mod = fields.readInt64();
+                case 2 << 3 -> createRevision = fields.readInt64();
+                case 3 << 3 -> modRevision = fields.readInt64();
                 case 4 << 3 -> version = fields.readInt64();
                 case (5 << 3) | 2 -> value = fields.readBytes();
                 case 6 << 3 -> lease = fields.readInt64();
@@ -470,7 +471,8 @@ public final class KeyStore {
         if (key.isEmpty()) {
             throw new IOException("revision " + revision + " has no key");
         }
-        return new Change(revision, entryKey.size() > REVISION, key, value, create, mod, version, lease);
+        return new Change(
+                revision, entryKey.size() > REVISION_BYTES, key, value, createRevision, modRevision, version, lease);
     }
 
     /** Reads leasepb.Lease. */
@@ -485,7 +487,7 @@ public final class KeyStore {
     }
 
     /** Describes an etcdserverpb.AlarmMember in words. */
-    private static String alarm(ByteString key) throws IOException {
+    private static String parseAlarm(ByteString key) throws IOException {
         ProtoMessage alarm = new ProtoMessage(key);
         long type = alarm.number(2);
         String name = type == 1 ? "NOSPACE" : type == 2 ? "CORRUPT" : "alarm " + type;
