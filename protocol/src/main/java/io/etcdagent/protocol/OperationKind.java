@@ -44,40 +44,6 @@ public enum OperationKind implements WireEnum {
         return this == RECOVER || this == REBUILD;
     }
 
-    // What follows from the phase that an operation is in, or was in when its agent died. Each phase is written down
-    // before it begins.
-
-    /** Whether it may have stopped etcd by then. */
-    public boolean mayHaveStoppedEtcd(Phase phase) {
-        return !leavesEtcdRunning() && phase.compareTo(Phase.STOP) >= 0;
-    }
-
-    /** Whether it may have stopped etcd by then, or changed its data. */
-    public boolean mayHaveTouchedEtcd(Phase phase) {
-        return phase.compareTo(leavesEtcdRunning() ? Phase.COMPACT : Phase.STOP) >= 0;
-    }
-
-    /** Whether it is starting etcd, or has started it. */
-    public boolean startBegan(Phase phase) {
-        return !leavesEtcdRunning() && phase.compareTo(Phase.START) >= 0;
-    }
-
-    /**
-     * Whether the member is to stay as it is until a start. An explicit stop that went wrong is on its way back from
-     * {@link Phase#START} on.
-     */
-    public boolean lastsUntilStart(Phase phase) {
-        return lastsUntilStart() && (phase == Phase.STOP || phase == Phase.HOOK);
-    }
-
-    /**
-     * Whether it can only go forward to a new member. For a recovery, the point of no return is the removal of the dead
-     * one. A rebuild removes nobody, and is past it from {@link Phase#MOVE_ASIDE} on.
-     */
-    public boolean replacesMember(Phase phase) {
-        return makesNewMember() && phase.compareTo(Phase.REMOVE) >= 0;
-    }
-
     /** Returns the name with which a sentence about the operation begins. */
     public String displayName() {
         return switch (this) {

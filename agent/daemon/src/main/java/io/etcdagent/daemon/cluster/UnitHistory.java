@@ -1,6 +1,7 @@
 package io.etcdagent.daemon.cluster;
 
 import io.avaje.jsonb.Json;
+import io.etcdagent.daemon.coordination.PhaseRules;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.daemon.unit.UnitState;
 import io.etcdagent.protocol.HealthReport.ExternalChange;
@@ -64,7 +65,7 @@ public final class UnitHistory {
 
         /** Whether the operation may be stopping or starting etcd now. */
         boolean isControllingUnit() {
-            return state == OperationState.RUNNING && kind.mayHaveStoppedEtcd(phase) && !keepsMemberDown();
+            return state == OperationState.RUNNING && PhaseRules.mayHaveStoppedEtcd(kind, phase) && !keepsMemberDown();
         }
 
         /**
@@ -74,7 +75,7 @@ public final class UnitHistory {
         public boolean hasStopped(Optional<String> invocationId) {
             boolean undone =
                     phase == Phase.STOP && state != OperationState.RUNNING && state != OperationState.SUCCEEDED;
-            return kind.mayHaveStoppedEtcd(phase)
+            return PhaseRules.mayHaveStoppedEtcd(kind, phase)
                     && !undone
                     && invocationId.isPresent()
                     && invocationId.equals(stoppedInvocation);
@@ -84,7 +85,7 @@ public final class UnitHistory {
          * Whether the operation also started the first run after that one. A stop starts nothing, unless it went wrong.
          */
         boolean hasRestarted(Optional<String> invocationId) {
-            return (kind != OperationKind.STOP || kind.startBegan(phase)) && hasStopped(invocationId);
+            return (kind != OperationKind.STOP || PhaseRules.hasReachedStart(kind, phase)) && hasStopped(invocationId);
         }
     }
 

@@ -46,7 +46,7 @@ public final class DisruptionRecord {
 
         /** Whether an explicit stop may have been carried out and no start has ended it. */
         public boolean keepsMemberDown() {
-            return kind == OperationKind.STOP && kind.lastsUntilStart(phase);
+            return kind == OperationKind.STOP && PhaseRules.needsExplicitStart(kind, phase);
         }
 
         /**

@@ -3,6 +3,7 @@ package io.etcdagent.daemon.operation;
 import io.etcdagent.daemon.coordination.CoordinationException;
 import io.etcdagent.daemon.coordination.DisruptionRecord;
 import io.etcdagent.daemon.coordination.DisruptionRecord.Disruption;
+import io.etcdagent.daemon.coordination.PhaseRules;
 import io.etcdagent.daemon.gates.Gate;
 import io.etcdagent.daemon.gates.StartGates;
 import io.etcdagent.daemon.time.Deadline;
@@ -156,7 +157,7 @@ final class CrashRecovery {
         Optional<Disruption> disruption = left.record().map(DisruptionRecord.StoredDisruption::disruption);
         // If the start could not be written to the journal, the record still has its phase.
         boolean startBegan = disruption
-                .filter(record -> record.kind().startBegan(record.phase()))
+                .filter(record -> PhaseRules.hasReachedStart(record.kind(), record.phase()))
                 .isPresent();
         if (left.running().filter(OperationCheckpoint::needsExplicitStart).isPresent() && !startBegan) {
             return keepDown(left, left.running().get());
@@ -197,7 +198,7 @@ final class CrashRecovery {
         boolean undone = last.filter(
                         known -> !known.isRunning() && known.operationId().equals(record.operation()))
                 .isPresent();
-        return !undone && record.kind().mayHaveTouchedEtcd(record.phase());
+        return !undone && PhaseRules.mayHaveAffectedEtcd(record.kind(), record.phase());
     }
 
     private Optional<DisruptionRecord.StoredDisruption> ownRecord(LocalNode node) throws CoordinationException {

@@ -2,6 +2,7 @@ package io.etcdagent.daemon.operation;
 
 import io.avaje.jsonb.Json;
 import io.etcdagent.daemon.cluster.ClusterView;
+import io.etcdagent.daemon.coordination.PhaseRules;
 import io.etcdagent.daemon.unit.UnitState;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
@@ -161,7 +162,7 @@ public record OperationCheckpoint(
 
     /** Whether this operation may have stopped etcd. */
     public boolean mayHaveStoppedEtcd() {
-        return isRunning() && kind.mayHaveStoppedEtcd(phase);
+        return isRunning() && PhaseRules.mayHaveStoppedEtcd(kind, phase);
     }
 
     /** The unfinished operation that the next entry must keep: this one, or the earlier one. */
@@ -171,12 +172,12 @@ public record OperationCheckpoint(
 
     /** Whether it is starting etcd, or has started it. */
     public boolean hasReachedStart() {
-        return kind.startBegan(phase);
+        return PhaseRules.hasReachedStart(kind, phase);
     }
 
     /** Whether it is an explicit stop or a reboot lock that may have been carried out, and so lasts until a start. */
     boolean needsExplicitStart() {
-        return isRunning() && kind.lastsUntilStart(phase);
+        return isRunning() && PhaseRules.needsExplicitStart(kind, phase);
     }
 
     /**
@@ -191,7 +192,7 @@ public record OperationCheckpoint(
 
     /** Whether a recovery or a rebuild is past its point of no return. */
     public boolean isCommittedReplacement() {
-        return isRunning() && kind.replacesMember(phase);
+        return isRunning() && PhaseRules.isCommittedReplacement(kind, phase);
     }
 
     /** Whether the agent died during a recovery or a rebuild that had not changed anything yet. */

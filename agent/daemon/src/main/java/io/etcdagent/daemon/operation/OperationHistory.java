@@ -2,6 +2,7 @@ package io.etcdagent.daemon.operation;
 
 import io.avaje.jsonb.Json;
 import io.etcdagent.daemon.coordination.CoordinationException;
+import io.etcdagent.daemon.coordination.PhaseRules;
 import io.etcdagent.daemon.coordination.VersionedJson;
 import io.etcdagent.daemon.storage.AtomicFile;
 import io.etcdagent.daemon.time.Time;
@@ -221,7 +222,7 @@ public final class OperationHistory implements AutoCloseable {
         return OperationResult.of(
                 OperationState.FAILED,
                 "the agent was restarted in phase " + last.phase().wireName() + "; "
-                        + (last.kind().mayHaveTouchedEtcd(last.phase())
+                        + (PhaseRules.mayHaveAffectedEtcd(last.kind(), last.phase())
                                 ? "what was left to do is done"
                                 : operation.kind().nothingDone()));
     }

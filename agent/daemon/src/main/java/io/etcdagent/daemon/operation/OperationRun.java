@@ -4,6 +4,7 @@ import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.coordination.CoordinationException;
 import io.etcdagent.daemon.coordination.DisruptionRecord;
 import io.etcdagent.daemon.coordination.DisruptionRecord.Disruption;
+import io.etcdagent.daemon.coordination.PhaseRules;
 import io.etcdagent.daemon.coordination.RestartLock;
 import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.etcd.MemberId;
@@ -253,7 +254,7 @@ public final class OperationRun {
         if (isCanceled()) {
             throw OperationAbortedException.canceled();
         }
-        if (request.kind().makesNewMember() && phase.compareTo(Phase.STOP) <= 0) {
+        if (request.kind().makesNewMember() && !PhaseRules.isAfterStop(phase)) {
             // Unlike a restart, these begin on a member that may be down, and must leave it so if they are undone.
             checkpoint = checkpoint.withBaseline(checkpoint.baselineOrNone().withUnit(unitState()));
         }

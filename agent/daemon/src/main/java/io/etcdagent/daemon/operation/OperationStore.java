@@ -2,6 +2,7 @@ package io.etcdagent.daemon.operation;
 
 import io.etcdagent.daemon.cluster.UnitHistory.LastOperation;
 import io.etcdagent.daemon.coordination.CoordinationException;
+import io.etcdagent.daemon.coordination.PhaseRules;
 import io.etcdagent.daemon.coordination.VersionedJson;
 import io.etcdagent.daemon.preflight.PreflightFinding.Kind;
 import io.etcdagent.daemon.preflight.PreflightReport;
@@ -42,7 +43,8 @@ public interface OperationStore {
         Optional<LastOperation> last = report.findings().isEmpty() ? Optional.empty() : lastOperation();
         if (last.isEmpty()
                 || last.get().state() != OperationState.RUNNING
-                || !last.get().kind().replacesMember(last.get().phase())) {
+                || !PhaseRules.isCommittedReplacement(
+                        last.get().kind(), last.get().phase())) {
             return report;
         }
         // The new data has new IDs. A rebuilt cluster has no other member, and may come from a backup of any version.

@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.operation;
 
+import io.etcdagent.daemon.coordination.PhaseRules;
 import io.etcdagent.daemon.operation.RequestRefusedException.Reason;
 import io.etcdagent.daemon.time.Deadline;
 import io.etcdagent.daemon.time.Heartbeat;
@@ -650,6 +651,6 @@ public final class Operations implements AutoCloseable {
     private static boolean wantsEtcdUp(OperationView view) {
         OperationKind kind = view.kind();
         boolean stopsForGood = kind == OperationKind.STOP || kind.makesNewMember();
-        return kind.startBegan(view.phase()) || (view.phase() == Phase.STOP && !stopsForGood);
+        return PhaseRules.hasReachedStart(kind, view.phase()) || (view.phase() == Phase.STOP && !stopsForGood);
     }
 }

@@ -3,6 +3,7 @@ package io.etcdagent.daemon.rollout;
 import io.etcdagent.daemon.cluster.UnitHistory.LastOperation;
 import io.etcdagent.daemon.coordination.AgentRegistry;
 import io.etcdagent.daemon.coordination.CoordinationException;
+import io.etcdagent.daemon.coordination.PhaseRules;
 import io.etcdagent.daemon.diagnosis.EtcdLog;
 import io.etcdagent.daemon.etcd.EtcdException;
 import io.etcdagent.daemon.etcd.EtcdVersion;
@@ -223,7 +224,7 @@ final class RolloutWorker {
             Phase phase = member.phase();
             return OperationRequest.isRebootHook(rollout.view().hook())
                     && phase != null
-                    && OperationKind.RESTART.mayHaveStoppedEtcd(phase);
+                    && PhaseRules.mayHaveStoppedEtcd(OperationKind.RESTART, phase);
         }
     }
 
@@ -358,7 +359,7 @@ final class RolloutWorker {
             case REFUSED, CANCELED, FAILED -> RolloutMemberState.FAILED;
         };
         // etcd's log helps to explain a failure, but only if the operation touched etcd.
-        boolean touched = operationView.kind().mayHaveTouchedEtcd(operationView.phase());
+        boolean touched = PhaseRules.mayHaveAffectedEtcd(operationView.kind(), operationView.phase());
         List<String> logLines = state == RolloutMemberState.FAILED && touched ? readLogTail() : List.of();
         report(rollout, Rollout.become(localMember, state, operationView, logLines, time.timestamp()));
     }

@@ -2,6 +2,7 @@ package io.etcdagent.daemon.operation.replace;
 
 import io.etcdagent.daemon.coordination.CoordinationException;
 import io.etcdagent.daemon.coordination.DisruptionRecord;
+import io.etcdagent.daemon.coordination.PhaseRules;
 import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.gates.ConfiguredMember;
@@ -16,7 +17,6 @@ import io.etcdagent.daemon.operation.OperationStoreException;
 import io.etcdagent.daemon.operation.ResumableProcedure;
 import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.protocol.OperationState;
-import io.etcdagent.protocol.Phase;
 import java.util.Optional;
 import java.util.function.Supplier;
 import org.slf4j.Logger;
@@ -60,7 +60,7 @@ abstract class ReplacementProcedure implements ResumableProcedure {
     public void cleanUp(OperationCheckpoint checkpoint) throws CoordinationException, OperationStoreException {
         Optional<DisruptionRecord.StoredDisruption> stored = readDisruption();
         restoredData.deleteStaged();
-        if (checkpoint.phase().compareTo(Phase.ARM_TIMER) >= 0) {
+        if (PhaseRules.mayHaveArmedTimer(checkpoint.phase())) {
             try {
                 deps.unit().rescueTimer().disarm();
                 if (checkpoint.isCommittedReplacement()) {

@@ -1,0 +1,84 @@
+package io.etcdagent.daemon.coordination;
+
+import static io.etcdagent.protocol.Phase.ADD;
+import static io.etcdagent.protocol.Phase.ARM_TIMER;
+import static io.etcdagent.protocol.Phase.CATCH_UP;
+import static io.etcdagent.protocol.Phase.CLEANUP;
+import static io.etcdagent.protocol.Phase.COMPACT;
+import static io.etcdagent.protocol.Phase.COMPARE;
+import static io.etcdagent.protocol.Phase.DEFRAGMENT;
+import static io.etcdagent.protocol.Phase.HOOK;
+import static io.etcdagent.protocol.Phase.MOVE_ASIDE;
+import static io.etcdagent.protocol.Phase.PROMOTE;
+import static io.etcdagent.protocol.Phase.REMOVE;
+import static io.etcdagent.protocol.Phase.START;
+import static io.etcdagent.protocol.Phase.STOP;
+import static io.etcdagent.protocol.Phase.VERIFY;
+
+import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.Phase;
+import java.util.Collections;
+import java.util.EnumSet;
+import java.util.Set;
+
+/**
+ * What an operation may have done to etcd, given the last phase in its checkpoint or disruption record. A phase is
+ * recorded before it starts, so its effect may or may not have happened.
+ *
+ * <p>The sets are explicit so that crash recovery does not depend on the declaration order of {@link Phase}.
+ */
+public final class PhaseRules {
+
+    private static final Set<Phase> START_REACHED = EnumSet.of(START, CATCH_UP, PROMOTE, VERIFY, COMPARE, CLEANUP);
+    private static final Set<Phase> REPLACEMENT_COMMITTED = union(START_REACHED, REMOVE, MOVE_ASIDE, ADD);
+    private static final Set<Phase> STOP_REACHED = union(REPLACEMENT_COMMITTED, STOP, HOOK);
+    private static final Set<Phase> TIMER_REACHED = union(STOP_REACHED, ARM_TIMER);
+    private static final Set<Phase> MAINTENANCE_REACHED = union(TIMER_REACHED, COMPACT, DEFRAGMENT);
+
+    private PhaseRules() {}
+
+    private static Set<Phase> union(Set<Phase> phases, Phase... additionalPhases) {
+        Set<Phase> union = EnumSet.copyOf(phases);
+        Collections.addAll(union, additionalPhases);
+        return union;
+    }
+
+    public static boolean mayHaveArmedTimer(Phase phase) {
+        return TIMER_REACHED.contains(phase);
+    }
+
+    public static boolean mayHaveStoppedEtcd(OperationKind kind, Phase phase) {
+        return !kind.leavesEtcdRunning() && STOP_REACHED.contains(phase);
+    }
+
+    /** Returns whether the operation may have stopped, compacted or defragmented etcd. */
+    public static boolean mayHaveAffectedEtcd(OperationKind kind, Phase phase) {
+        return (kind.leavesEtcdRunning() ? MAINTENANCE_REACHED : STOP_REACHED).contains(phase);
+    }
+
+    /** Returns whether the phase follows the stop phase. */
+    public static boolean isAfterStop(Phase phase) {
+        return phase != STOP && STOP_REACHED.contains(phase);
+    }
+
+    /** Returns whether the operation is starting etcd or has started it. */
+    public static boolean hasReachedStart(OperationKind kind, Phase phase) {
+        return !kind.leavesEtcdRunning() && START_REACHED.contains(phase);
+    }
+
+    /**
+     * Returns whether the member must be left alone until an operator starts it. A stop that failed is being reverted
+     * from {@link Phase#START} on.
+     */
+    public static boolean needsExplicitStart(OperationKind kind, Phase phase) {
+        return kind.lastsUntilStart() && (phase == STOP || phase == HOOK);
+    }
+
+    /**
+     * Returns whether a replacement is past its point of no return. For a recovery that is the removal of the old
+     * member. A rebuild removes no member and reaches it with {@link Phase#MOVE_ASIDE}.
+     */
+    public static boolean isCommittedReplacement(OperationKind kind, Phase phase) {
+        return kind.makesNewMember() && REPLACEMENT_COMMITTED.contains(phase);
+    }
+}
