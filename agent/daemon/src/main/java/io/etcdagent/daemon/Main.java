@@ -297,7 +297,7 @@ public final class Main {
                     return;
                 }
             }
-            if (data.filter(SandboxMounts::wasReplaced).isPresent() && !agent.isAtWork()) {
+            if (data.filter(SandboxMounts::wasReplaced).isPresent() && !agent.isOperationRunning()) {
                 log.warn("etcd's data directory was replaced after this agent started, and the agent may not write to"
                         + " the new one: exiting, so that systemd restarts it");
                 return;

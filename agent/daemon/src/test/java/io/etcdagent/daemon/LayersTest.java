@@ -1,5 +1,6 @@
 package io.etcdagent.daemon;
 
+import static com.tngtech.archunit.base.DescribedPredicate.describe;
 import static com.tngtech.archunit.base.DescribedPredicate.not;
 import static com.tngtech.archunit.core.domain.JavaClass.Predicates.assignableTo;
 import static com.tngtech.archunit.core.domain.JavaClass.Predicates.resideInAPackage;
@@ -13,8 +14,18 @@ import com.tngtech.archunit.core.domain.JavaClass;
 import com.tngtech.archunit.core.domain.JavaClasses;
 import com.tngtech.archunit.core.importer.ClassFileImporter;
 import com.tngtech.archunit.core.importer.ImportOption;
+import com.tngtech.archunit.lang.ArchRule;
+import io.etcdagent.daemon.cluster.ClusterProbe;
+import io.etcdagent.daemon.cluster.HealthMonitor;
+import io.etcdagent.daemon.coordination.AgentRegistry;
+import io.etcdagent.daemon.coordination.DisruptionRecord;
+import io.etcdagent.daemon.coordination.RestartLock;
+import io.etcdagent.daemon.coordination.SharedState;
 import io.etcdagent.daemon.data.ClientDisconnectedException;
 import io.etcdagent.daemon.data.Output;
+import io.etcdagent.daemon.operation.Operations;
+import io.etcdagent.daemon.operation.Procedures;
+import io.etcdagent.daemon.rollout.Rollouts;
 import io.etcdagent.daemon.unit.EtcdUnit;
 import java.util.HashSet;
 import java.util.List;
@@ -128,6 +139,36 @@ class LayersTest {
                 .should()
                 .callMethod(EtcdUnit.class, "start")
                 .check(CLASSES);
+    }
+
+    /** A second copy of the wiring could drift from the one that the simulation tests. */
+    @Test
+    void coreComponents_areConstructedOnlyByAgentCore() {
+        Set<Class<?>> components = Set.of(
+                ClusterProbe.class,
+                HealthMonitor.class,
+                RestartLock.class,
+                DisruptionRecord.class,
+                SharedState.class,
+                AgentRegistry.class,
+                Procedures.class,
+                Operations.class,
+                Rollouts.class);
+        ArchRule rule = noClasses()
+                .that()
+                .doNotBelongToAnyOf(AgentCore.class, ClusterServices.class)
+                .and()
+                .doNotBelongToAnyOf(components.toArray(Class<?>[]::new))
+                .and()
+                // Tests the lock in isolation, without an agent.
+                .haveNameNotMatching(".*\\.RestartLockSimulationTest.*")
+                .should()
+                .callConstructorWhere(describe(
+                        "the target is a core component",
+                        call -> components.stream().anyMatch(call.getTargetOwner()::isEquivalentTo)));
+
+        rule.check(CLASSES);
+        rule.check(new ClassFileImporter().importPackages(packageOf("simulation")));
     }
 
     @Test

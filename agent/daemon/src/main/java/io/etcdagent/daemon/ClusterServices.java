@@ -1,0 +1,217 @@
+package io.etcdagent.daemon;
+
+import io.etcdagent.daemon.cluster.ClusterProbe;
+import io.etcdagent.daemon.cluster.ClusterView;
+import io.etcdagent.daemon.cluster.ClusterView.DataLoss;
+import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
+import io.etcdagent.daemon.cluster.HealthMonitor;
+import io.etcdagent.daemon.cluster.HealthReporter;
+import io.etcdagent.daemon.cluster.NodeIdentity;
+import io.etcdagent.daemon.cluster.UnitHistory;
+import io.etcdagent.daemon.coordination.AgentRegistry;
+import io.etcdagent.daemon.coordination.DisruptionRecord;
+import io.etcdagent.daemon.coordination.RestartLock;
+import io.etcdagent.daemon.coordination.SharedState;
+import io.etcdagent.daemon.etcd.ClusterId;
+import io.etcdagent.daemon.etcd.EtcdConnection;
+import io.etcdagent.daemon.etcd.EtcdException;
+import io.etcdagent.daemon.etcd.EtcdFailover;
+import io.etcdagent.daemon.etcd.Member;
+import io.etcdagent.daemon.etcd.MemberList;
+import io.etcdagent.daemon.gates.ConfiguredMember;
+import io.etcdagent.daemon.metrics.EventCounters;
+import io.etcdagent.daemon.operation.LocalNode;
+import io.etcdagent.daemon.time.Time;
+import io.etcdagent.protocol.AgentsView.AgentView;
+import java.time.Duration;
+import java.time.Instant;
+import java.time.temporal.ChronoUnit;
+import java.util.List;
+import java.util.Optional;
+import java.util.function.Supplier;
+import java.util.stream.Stream;
+
+/**
+ * The lower half of {@link AgentCore}: health checks, and the coordination with other agents through etcd. It is
+ * created first because the host monitors depend on it, and the operations in turn depend on those. {@link AgentCore}
+ * starts and closes it.
+ */
+public final class ClusterServices {
+
+    private static final Duration COORDINATION_ATTEMPT_TIMEOUT = Duration.ofSeconds(2);
+    private static final Duration DATA_ATTEMPT_TIMEOUT = Duration.ofSeconds(5);
+
+    private final CoreConfig config;
+    private final LocalHost host;
+    private final Instant startedAt;
+    private final UnitHistory unitHistory;
+    private final ClusterProbe probe;
+    private final HealthMonitor health;
+    private final EtcdFailover coordinationClient;
+    private final RestartLock lock;
+    private final DisruptionRecord disruptionRecord;
+    private final SharedState sharedState;
+    private final AgentRegistry registry;
+
+    /**
+     * Creates the services without contacting etcd.
+     *
+     * @param dataLoss returns the rollbacks detected so far
+     */
+    public ClusterServices(
+            CoreConfig config, LocalHost host, LocalState state, Supplier<DataLoss> dataLoss, EventCounters counters) {
+        this.config = config;
+        this.host = host;
+        Time time = host.time();
+        startedAt = time.now().truncatedTo(ChronoUnit.SECONDS);
+
+        unitHistory = new UnitHistory(
+                state.directory(),
+                host.identity(),
+                state.memberCache(),
+                host.boot(),
+                state.operationStore()::lastOperation,
+                time);
+        probe = new ClusterProbe(
+                host.connections(),
+                config.endpoint(),
+                state.memberCache(),
+                host.probeExecutor(),
+                time,
+                dataLoss,
+                config.bootstrapPeers());
+        health = new HealthMonitor(
+                probe,
+                host.unit(),
+                unitHistory,
+                new HealthReporter(host.identity(), config.maxObservationAge()),
+                config.healthInterval(),
+                time);
+
+        coordinationClient =
+                new EtcdFailover(this::localMemberLast, COORDINATION_ATTEMPT_TIMEOUT, time::nanos, this::clusterId);
+        lock = new RestartLock(
+                coordinationClient,
+                config.keys(),
+                time,
+                RestartLock.LEASE_TTL,
+                CoreConfig.CALL_TIMEOUT,
+                counters.lockListenerFactory());
+        disruptionRecord = new DisruptionRecord(coordinationClient, config.keys(), CoreConfig.CALL_TIMEOUT);
+        sharedState = new SharedState(
+                coordinationClient, config.keys(), CoreConfig.CALL_TIMEOUT, config.healthInterval(), time);
+        registry = new AgentRegistry(sharedState, config.keys(), CoreConfig.CALL_TIMEOUT, this::registration, time);
+    }
+
+    UnitHistory unitHistory() {
+        return unitHistory;
+    }
+
+    ClusterProbe probe() {
+        return probe;
+    }
+
+    public HealthMonitor health() {
+        return health;
+    }
+
+    RestartLock lock() {
+        return lock;
+    }
+
+    DisruptionRecord disruptionRecord() {
+        return disruptionRecord;
+    }
+
+    public SharedState sharedState() {
+        return sharedState;
+    }
+
+    public AgentRegistry registry() {
+        return registry;
+    }
+
+    /** Returns the client for the agents' own keys. It tries the local member last, because the agent may have stopped it. */
+    public EtcdFailover coordinationClient() {
+        return coordinationClient;
+    }
+
+    /** Creates a client for reading application data. It tries the local member first. */
+    EtcdFailover newDataClient() {
+        return new EtcdFailover(this::localMemberFirst, DATA_ATTEMPT_TIMEOUT, host.time()::nanos, this::clusterId);
+    }
+
+    /** Returns the cluster as of the latest health check. Does not block. */
+    public ClusterView latestView() {
+        return health.latest().cluster();
+    }
+
+    /** Returns the identity of this node, or empty if the local member has never responded. */
+    public Optional<LocalNode> localNode() {
+        return LocalNode.fromRespondingMember(
+                configuredMember(), latestView(), host.identity().host());
+    }
+
+    /** Like {@link #localNode}, but falls back to etcd's configuration for a member that has never responded. */
+    Optional<LocalNode> configuredNode() {
+        return LocalNode.fromConfiguration(
+                configuredMember(), latestView(), host.identity().host());
+    }
+
+    /** Returns the member in etcd's configuration with its last known ID, or empty if the configuration is unavailable. */
+    Optional<ConfiguredMember> configuredMember() {
+        ClusterView view = latestView();
+        return config.member()
+                .map(member -> new ConfiguredMember(member.name(), member.peerUrls(), view.localId())
+                        .withFallbackId(view.members()));
+    }
+
+    /** Returns a connection to the member with this name or ID, or to the local member for an empty string. */
+    public EtcdConnection connectTo(String nameOrId) throws EtcdException {
+        if (nameOrId.isEmpty()) {
+            return host.connections().get(config.endpoint());
+        }
+        return latestView().observations().stream()
+                .filter(observation -> observation.member().name().equals(nameOrId)
+                        || observation.member().id().hex().equals(nameOrId))
+                .findFirst()
+                .flatMap(MemberObservation::endpoint)
+                .map(host.connections()::get)
+                .orElseThrow(() -> new EtcdException(
+                        EtcdException.Kind.NOT_FOUND,
+                        "no member of this cluster that answers has the name or id " + nameOrId
+                                + "; see: etcd-agentctl members"));
+    }
+
+    private Optional<ClusterId> clusterId() {
+        return latestView().members().map(MemberList::clusterId);
+    }
+
+    private List<EtcdConnection> localMemberLast() {
+        return latestView().endpointsOthersFirst(config.endpoint()).stream()
+                .map(host.connections()::get)
+                .toList();
+    }
+
+    private List<EtcdConnection> localMemberFirst() {
+        return Stream.concat(Stream.of(host.connections().get(config.endpoint())), localMemberLast().stream())
+                .distinct()
+                .toList();
+    }
+
+    /** Returns this agent's registry entry, or empty while the identity of the local member is uncertain. */
+    private Optional<AgentView> registration() {
+        Optional<Member> mismatch = configuredMember().flatMap(member -> member.findMismatchedEntry(latestView()));
+        if (mismatch.isPresent()) {
+            return Optional.empty();
+        }
+        NodeIdentity identity = host.identity();
+        return localNode()
+                .map(node -> new AgentView(
+                        node.member().hex(),
+                        node.memberName(),
+                        identity.host(),
+                        identity.agentVersion(),
+                        startedAt.toString()));
+    }
+}

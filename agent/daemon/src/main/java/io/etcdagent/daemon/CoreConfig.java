@@ -1,0 +1,60 @@
+package io.etcdagent.daemon;
+
+import io.etcdagent.daemon.cluster.ClusterProbe.BootstrapPeers;
+import io.etcdagent.daemon.config.AgentConfig;
+import io.etcdagent.daemon.coordination.Keys;
+import io.etcdagent.daemon.gates.ConfiguredMember;
+import java.net.URI;
+import java.time.Duration;
+import java.util.Optional;
+
+/**
+ * The configuration of {@link AgentCore}.
+ *
+ * @param endpoint the client URL of the local member
+ * @param member the local member according to etcd's configuration, without an ID; empty if that could not be read
+ * @param gateTimeout how long a rollout waits for a failed gate to pass
+ */
+public record CoreConfig(
+        Keys keys,
+        URI endpoint,
+        Optional<ConfiguredMember> member,
+        BootstrapPeers bootstrapPeers,
+        Duration healthInterval,
+        Duration verifyTimeout,
+        Duration hookTimeout,
+        Duration gateTimeout) {
+
+    /** The timeout of one call to the cluster, including failover to other members. */
+    static final Duration CALL_TIMEOUT = Duration.ofSeconds(5);
+
+    static CoreConfig from(AgentConfig config, Duration gateTimeout) {
+        Optional<ConfiguredMember> configuredMember = config.member()
+                .map(member ->
+                        new ConfiguredMember(member.settings().name().value(), member.peerUrls(), Optional.empty()));
+        return new CoreConfig(
+                config.keys(),
+                config.endpoint(),
+                configuredMember,
+                bootstrapPeers(config),
+                config.healthInterval(),
+                config.verifyTime(),
+                config.stepTime(),
+                gateTimeout);
+    }
+
+    static BootstrapPeers bootstrapPeers(AgentConfig config) {
+        return config.member()
+                .map(member -> new BootstrapPeers(
+                        member.settings().name().value(),
+                        member.peerUrls(),
+                        member.initialPeerUrls(),
+                        member.guessPeerClientUrls(config.endpoint())))
+                .orElse(BootstrapPeers.NONE);
+    }
+
+    /** Returns the age at which a health observation is considered stale. */
+    Duration maxObservationAge() {
+        return healthInterval.multipliedBy(3);
+    }
+}

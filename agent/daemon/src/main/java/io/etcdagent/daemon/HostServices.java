@@ -1,0 +1,240 @@
+package io.etcdagent.daemon;
+
+import io.etcdagent.daemon.backup.BackupFiles;
+import io.etcdagent.daemon.backup.BackupHooks;
+import io.etcdagent.daemon.backup.Backups;
+import io.etcdagent.daemon.checks.DiskSpaceReports;
+import io.etcdagent.daemon.checks.NodeMonitor;
+import io.etcdagent.daemon.cluster.ClusterView;
+import io.etcdagent.daemon.cluster.HealthMonitor;
+import io.etcdagent.daemon.cluster.HealthMonitor.FollowUp;
+import io.etcdagent.daemon.cluster.NewConnectionProbe;
+import io.etcdagent.daemon.cluster.OtherClusters;
+import io.etcdagent.daemon.cluster.RollbackDetector;
+import io.etcdagent.daemon.config.AgentConfig;
+import io.etcdagent.daemon.diagnosis.Diagnostics;
+import io.etcdagent.daemon.diagnosis.DiskReader;
+import io.etcdagent.daemon.diagnosis.NextStartDiagnosis;
+import io.etcdagent.daemon.discovery.LocalMember;
+import io.etcdagent.daemon.etcd.ClientTls;
+import io.etcdagent.daemon.etcd.EtcdHttp;
+import io.etcdagent.daemon.http.TlsListener;
+import io.etcdagent.daemon.operation.maintenance.StorageLimits;
+import io.etcdagent.daemon.operation.replace.MemberData;
+import io.etcdagent.daemon.operation.replace.RestoredData;
+import io.etcdagent.daemon.preflight.PreflightMonitor;
+import io.etcdagent.daemon.preflight.PreflightReport;
+import io.etcdagent.daemon.storage.DataDirectory;
+import io.etcdagent.daemon.time.Time;
+import io.etcdagent.daemon.unit.UnitState;
+import io.etcdagent.datadir.wal.LockTable;
+import io.etcdagent.protocol.DiagnosisReport;
+import java.util.List;
+import java.util.Optional;
+import java.util.OptionalLong;
+import java.util.function.LongSupplier;
+
+/**
+ * The services that inspect a real host and its disks, which the simulation leaves out: rollback and split-brain
+ * detection, node checks, diagnosis and backups. {@link AgentCore} starts and closes them.
+ */
+final class HostServices implements AgentCore.Extension {
+
+    private final AgentConfig config;
+    private final Platform platform;
+    private final LocalHost host;
+    private final LocalState state;
+    private final ClusterServices cluster;
+    private final RollbackDetector rollbacks;
+    private final OtherClusters otherClusters;
+    private final NewConnectionProbe newConnections;
+    private final NodeMonitor nodeMonitor;
+    private final PreflightMonitor preflightMonitor;
+    private final Diagnostics diagnostics;
+    private final DiskSpaceReports diskSpace;
+    private final Backups backups;
+
+    HostServices(
+            AgentConfig config,
+            Platform platform,
+            LocalHost host,
+            LocalState state,
+            ClusterServices cluster,
+            RollbackDetector rollbacks,
+            Optional<ClientTls> tls,
+            BackupHooks backupHooks) {
+        this.config = config;
+        this.platform = platform;
+        this.host = host;
+        this.state = state;
+        this.cluster = cluster;
+        this.rollbacks = rollbacks;
+        Time time = host.time();
+        LongSupplier nanoClock = time::nanos;
+        HealthMonitor health = cluster.health();
+
+        otherClusters = new OtherClusters(
+                host.connections(),
+                CoreConfig.bootstrapPeers(config).clientUrls(),
+                cluster::latestView,
+                members -> {
+                    cluster.probe().moveTo(members);
+                    health.refreshOrUnknown();
+                },
+                health::refreshOrUnknown,
+                time);
+        newConnections = new NewConnectionProbe(
+                host.connections(),
+                tls,
+                config.member().flatMap(LocalMember::peerClientFiles).map(files -> new ClientTls(files, nanoClock)),
+                host.probeExecutor(),
+                time);
+        nodeMonitor = new NodeMonitor(
+                NodeMonitor.Sources.of(
+                        config.endpoint(),
+                        config.member(),
+                        config.tls(),
+                        config.remote().map(TlsListener.Settings::certificates).orElse(List.of())),
+                new EtcdHttp(tls, nanoClock),
+                cluster::latestView,
+                () -> health.latest().unit().map(UnitState::mainPid).orElse(0L),
+                config.thresholds(),
+                platform.measuringPace(),
+                time);
+        preflightMonitor = new PreflightMonitor(this::runPreflight, cluster::latestView, time);
+        diagnostics = new Diagnostics(
+                host.identity(),
+                host.unit(),
+                health::refreshOrUnknown,
+                () -> platform.discover(config.unit()).member().or(config::member),
+                state.operationStore()::lastOperation,
+                new DiskReader(LockTable.system(), nanoClock),
+                rollbacks::marks);
+        diskSpace = new DiskSpaceReports(
+                cluster.sharedState(),
+                config.keys(),
+                this::freeDiskSpace,
+                cluster::latestView,
+                cluster.registry()::lease,
+                config.healthInterval(),
+                time);
+        backups = new Backups(
+                config.backups(),
+                new BackupFiles(
+                        config.backups().directory(),
+                        host.identity().host(),
+                        config.backups().retention(),
+                        time),
+                backupHooks,
+                cluster::connectTo,
+                cluster::latestView,
+                cluster::localNode,
+                cluster.coordinationClient(),
+                cluster.sharedState(),
+                cluster.registry(),
+                config.keys(),
+                time);
+    }
+
+    OtherClusters otherClusters() {
+        return otherClusters;
+    }
+
+    NodeMonitor nodeMonitor() {
+        return nodeMonitor;
+    }
+
+    PreflightMonitor preflightMonitor() {
+        return preflightMonitor;
+    }
+
+    Backups backups() {
+        return backups;
+    }
+
+    AgentCore.DataAccess newDataAccess() {
+        return new AgentCore.DataAccess(
+                diagnostics::diagnose,
+                new MemberData(dataDirectory(), state.directory(), host.time()),
+                new RestoredData(config.member(), config.backups().directory(), platform.etcdPrograms()),
+                otherClusters,
+                rollbacks::highWater,
+                new StorageLimits(this::quota, this::freeDiskSpace, diskSpace::reportedFreeBytes));
+    }
+
+    /** Diagnoses the local member, including the problems that its next start would have. */
+    DiagnosisReport diagnose() {
+        return NextStartDiagnosis.merge(diagnostics.get(), runPreflight());
+    }
+
+    private PreflightReport runPreflight() {
+        return state.operationStore().withoutExpectedFindings(host.preflight().check(cluster.latestView()));
+    }
+
+    /** Returns the data directory, or empty if it was only guessed: data must never be moved on a guess. */
+    private Optional<DataDirectory> dataDirectory() {
+        return config.member()
+                .filter(member -> member.settings().dataDirectory().certain())
+                .map(member ->
+                        new DataDirectory(member.settings().dataDirectory().value(), member.walDirectory()));
+    }
+
+    private OptionalLong freeDiskSpace() {
+        return DiskSpaceReports.measure(
+                config.member().map(member -> member.settings().dataDirectory().value()));
+    }
+
+    /** Returns the quota of the running etcd, falling back to the one that is currently configured. */
+    private OptionalLong quota() {
+        OptionalLong runningQuota = nodeMonitor.currentQuota();
+        if (runningQuota.isPresent()) {
+            return runningQuota;
+        }
+        return platform.discover(config.unit())
+                .member()
+                .map(LocalMember::quotaBytes)
+                .orElse(OptionalLong.empty());
+    }
+
+    /** Switches to a restored cluster with a new ID once an operator has accepted the restore on any host. */
+    private ClusterView followRestore(ClusterView view) {
+        rollbacks.acceptedSuccessor(view).ifPresent(cluster.probe()::moveTo);
+        return view;
+    }
+
+    @Override
+    public List<FollowUp> healthFollowUps() {
+        return List.of(
+                (view, onDemand) -> onDemand ? rollbacks.recheck(view) : view,
+                (view, onDemand) -> followRestore(otherClusters.annotate(view)),
+                newConnections);
+    }
+
+    @Override
+    public void startMonitors() {
+        otherClusters.start();
+        nodeMonitor.start();
+        preflightMonitor.start();
+        rollbacks.startup(cluster.health()::latestFull, cluster.sharedState(), config.healthInterval());
+    }
+
+    @Override
+    public void startWorkers() {
+        diskSpace.start();
+        backups.start();
+    }
+
+    @Override
+    public void closeWorkers() {
+        backups.close();
+        diskSpace.close();
+    }
+
+    @Override
+    public void closeMonitors() {
+        rollbacks.close();
+        preflightMonitor.close();
+        nodeMonitor.close();
+        otherClusters.close();
+    }
+}
