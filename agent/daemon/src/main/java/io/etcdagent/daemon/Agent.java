@@ -60,7 +60,7 @@ final class Agent implements AutoCloseable {
     private final Platform platform;
     private final StateDirectory stateDirectory;
     private final LocalState state;
-    private final Threads threads;
+    private final ThreadPools threads;
     private final Optional<ClientTls> tls;
     private final LocalHost host;
     private final ClusterServices cluster;
@@ -92,8 +92,8 @@ final class Agent implements AutoCloseable {
         // Locks the directory, so that a second agent fails here.
         stateDirectory = StateDirectory.lock(config.stateDirectory());
         EtcdUnit unit = platform.unit(config, stateDirectory);
-        state = LocalState.load(stateDirectory.path(), platform.journal(stateDirectory), time);
-        threads = new Threads();
+        state = LocalState.load(stateDirectory.path(), platform.operationStore(stateDirectory), time);
+        threads = new ThreadPools();
         tls = config.tls().map(files -> new ClientTls(files, time::nanos));
         Credentials credentials = new Credentials(
                 config.login(),
@@ -102,14 +102,14 @@ final class Agent implements AutoCloseable {
         host = new LocalHost(
                 new NodeIdentity(hostName(), version, unit.name(), platform.unitKind(), unit.manualCommands()),
                 unit,
-                platform.between(config, stateDirectory),
+                platform.hooks(config, stateDirectory),
                 platform.preflight(config, HostPreflight.SANDBOXED),
                 BootId::read,
-                new GrpcConnections(threads.eventLoop, threads.socketType, threads.askers, tls, credentials),
-                threads.askers,
+                new GrpcConnections(threads.eventLoop, threads.socketType, threads.probeExecutor, tls, credentials),
+                threads.probeExecutor,
                 time);
 
-        CoreConfig coreConfig = CoreConfig.from(config, platform.rolloutPatience());
+        CoreConfig coreConfig = CoreConfig.from(config, platform.rolloutGateTimeout());
         EventCounters counters = new EventCounters(time::nanos);
         RollbackDetector rollbacks = new RollbackDetector(
                 state.directory(),
@@ -128,7 +128,7 @@ final class Agent implements AutoCloseable {
                 cluster,
                 rollbacks,
                 tls,
-                platform.backupSteps(config, stateDirectory, time));
+                platform.backupHooks(config, stateDirectory, time));
         core = new AgentCore(coreConfig, host, state, cluster, services.newDataAccess(), counters, services);
 
         healthApi = new HealthApi(
@@ -174,7 +174,7 @@ final class Agent implements AutoCloseable {
     private AgentApi createApi(HostServices services, RollbackDetector rollbacks, EventCounters counters) {
         return new AgentApi(
                 healthApi,
-                new OperationsApi(core.operations(), counters::recordRefusals, threads.askers),
+                new OperationsApi(core.operations(), counters::recordRefusals, threads.probeExecutor),
                 new RolloutsApi(core.rollouts(), counters::recordRefusals),
                 new LockApi(
                         cluster.lock(),
@@ -192,7 +192,7 @@ final class Agent implements AutoCloseable {
     }
 
     private Optional<Watchdog> createWatchdog() throws IOException {
-        SystemdNotifier.Environment systemd = platform.supervisor();
+        SystemdNotifier.Environment systemd = platform.notifyEnvironment();
         Map<String, Supplier<Duration>> timeSinceProgress = Map.of(
                 "health", () -> cluster.health().timeSinceProgress().minus(config.healthInterval()),
                 "operation", core.operations()::timeSinceProgress,
@@ -203,8 +203,8 @@ final class Agent implements AutoCloseable {
                         new SystemdNotifier(socket, threads.eventLoop)::send,
                         systemd.watchdog(),
                         threads.eventLoop,
-                        threads.workers,
-                        platform.stallLimit(),
+                        threads.workerExecutor,
+                        platform.stallTimeout(),
                         timeSinceProgress,
                         this::statusLine,
                         host.time()));
@@ -239,25 +239,25 @@ final class Agent implements AutoCloseable {
 
     /** Starts the agent. The control socket is opened first, because an agent without one must not touch etcd. */
     void start() throws IOException, UnitException {
-        tlsListener = config.remote()
-                .map(settings -> new TlsListener(settings, routes, threads.inspectors, host.time()))
+        tlsListener = config.tlsListener()
+                .map(settings -> new TlsListener(settings, routes, threads.streamExecutor, host.time()))
                 .orElse(null);
         unixListener = UnixListener.open(
                 config.socket(),
                 routes,
                 HttpServer.Limits.local(),
                 threads.eventLoop,
-                threads.workers,
-                threads.observers,
-                threads.inspectors);
+                threads.workerExecutor,
+                threads.observerExecutor,
+                threads.streamExecutor);
         if (tlsListener != null) {
             tlsListener.start();
         }
         // The control socket already serves requests, so readiness can be reported before the remaining steps.
         watchdog.ifPresent(Watchdog::start);
-        metricsListener = config.metricsPort()
+        metricsListener = config.metricsAddress()
                 .flatMap(address -> LoopbackListener.open(
-                        address, AgentRoutes.metrics(metrics::render), threads.eventLoop, threads.workers))
+                        address, AgentRoutes.metrics(metrics::render), threads.eventLoop, threads.workerExecutor))
                 .orElse(null);
         platform.initializeUnit(host.unit(), state.operationStore(), cluster.unitHistory());
         core.start();

@@ -38,8 +38,8 @@ public record CoreConfig(
                 configuredMember,
                 bootstrapPeers(config),
                 config.healthInterval(),
-                config.verifyTime(),
-                config.stepTime(),
+                config.verifyTimeout(),
+                config.hookTimeout(),
                 gateTimeout);
     }
 

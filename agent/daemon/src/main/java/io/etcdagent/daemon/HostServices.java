@@ -94,12 +94,14 @@ final class HostServices implements AgentCore.Extension {
                         config.endpoint(),
                         config.member(),
                         config.tls(),
-                        config.remote().map(TlsListener.Settings::certificates).orElse(List.of())),
+                        config.tlsListener()
+                                .map(TlsListener.Settings::certificates)
+                                .orElse(List.of())),
                 new EtcdHttp(tls, nanoClock),
                 cluster::latestView,
                 () -> health.latest().unit().map(UnitState::mainPid).orElse(0L),
                 config.thresholds(),
-                platform.measuringPace(),
+                platform.nodeCheckInterval(),
                 time);
         preflightMonitor = new PreflightMonitor(this::runPreflight, cluster::latestView, time);
         diagnostics = new Diagnostics(
@@ -156,7 +158,7 @@ final class HostServices implements AgentCore.Extension {
         return new AgentCore.DataAccess(
                 diagnostics::diagnose,
                 new MemberData(dataDirectory(), state.directory(), host.time()),
-                new RestoredData(config.member(), config.backups().directory(), platform.etcdPrograms()),
+                new RestoredData(config.member(), config.backups().directory(), platform.etcdSearchPath()),
                 otherClusters,
                 rollbacks::highWater,
                 new StorageLimits(this::quota, this::freeDiskSpace, diskSpace::reportedFreeBytes));

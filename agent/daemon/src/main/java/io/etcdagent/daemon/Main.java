@@ -34,18 +34,18 @@ public final class Main {
 
     private static final Logger log = LoggerFactory.getLogger(Main.class);
 
-    private static final int FAILED = 1;
-    private static final int USAGE = 2;
-    private static final int HARMFUL_START = 3;
+    private static final int EXIT_FAILURE = 1;
+    private static final int EXIT_USAGE = 2;
+    private static final int EXIT_HARMFUL_START = 3;
 
     /** How often to check whether etcd runs by now. Each check calls systemctl. */
-    private static final long LOOK_FOR_ETCD_SECONDS = 10;
+    private static final long DISCOVERY_INTERVAL_SECONDS = 10;
 
     /**
      * How often to check whether the data directory was replaced. Each check reads all mounts, and the checks never
      * end.
      */
-    private static final long LOOK_AT_DATA_SECONDS = 30;
+    private static final long DATA_DIRECTORY_CHECK_INTERVAL_SECONDS = 30;
 
     private static final String HELP = """
             Usage: etcd-agent [--help | --version | --check-config | --check-start | --data-paths]
@@ -70,7 +70,7 @@ public final class Main {
             Settings are environment variables, for the service in /etc/default/etcd-agent:
             """;
 
-    private static final String EXIT_STATUS = """
+    private static final String EXIT_STATUS_HELP = """
 
             Exit status: 0 stopped by a signal, 1 could not start, 2 wrong usage or configuration. With
             --check-config: 0 nothing is in the way (there may be warnings), 2 a setting is wrong or a problem
@@ -106,7 +106,7 @@ public final class Main {
             throws InterruptedException {
         Main main = new Main(environment, out, err, platform);
         if (arguments.length > 1) {
-            return main.fail(USAGE, "one option at most; see: etcd-agent --help");
+            return main.fail(EXIT_USAGE, "one option at most; see: etcd-agent --help");
         }
         return switch (arguments.length == 0 ? "" : arguments[0]) {
             case "" -> main.serve();
@@ -118,7 +118,7 @@ public final class Main {
             case "--check-config" -> main.checkConfig();
             case "--check-start" -> main.checkStart();
             case "--data-paths" -> main.dataPaths();
-            default -> main.fail(USAGE, "no such option: " + arguments[0] + "; see: etcd-agent --help");
+            default -> main.fail(EXIT_USAGE, "no such option: " + arguments[0] + "; see: etcd-agent --help");
         };
     }
 
@@ -127,8 +127,8 @@ public final class Main {
         return version == null ? "development" : version;
     }
 
-    private int fail(int status, String why) {
-        err.println("etcd-agent: " + why);
+    private int fail(int status, String message) {
+        err.println("etcd-agent: " + message);
         return status;
     }
 
@@ -138,29 +138,31 @@ public final class Main {
             out.println();
             out.println("  " + setting.variable());
             out.println("      " + setting.help());
-            out.println("      " + setting.whenUnset());
+            out.println("      " + setting.defaultDescription());
         }
-        out.println(EXIT_STATUS);
+        out.println(EXIT_STATUS_HELP);
         return 0;
     }
 
     private int checkConfig() {
-        Optional<ConfigReport> report = reportOfService();
+        Optional<ConfigReport> report = loadServiceConfig();
         if (report.isEmpty()) {
-            return USAGE;
+            return EXIT_USAGE;
         }
-        ConfigReport tried =
-                report.get().withCertificates(Clock.systemUTC()).tryFiles().with(preflight(report.get()));
-        tried.print(out);
-        tried.errors().forEach(error -> err.println("etcd-agent: " + error));
-        return tried.passes() ? 0 : USAGE;
+        ConfigReport checked = report.get()
+                .withCertificates(Clock.systemUTC())
+                .withFileChecks()
+                .withPreflight(preflight(report.get()));
+        checked.print(out);
+        checked.errors().forEach(error -> err.println("etcd-agent: " + error));
+        return checked.isValid() ? 0 : EXIT_USAGE;
     }
 
     /** Only a certain harm counts: if this fails for any other reason, the rescue timer must still start etcd. */
     private int checkStart() {
-        Optional<ConfigReport> report = reportOfService();
+        Optional<ConfigReport> report = loadServiceConfig();
         if (report.isEmpty() || report.get().config().isEmpty()) {
-            return USAGE;
+            return EXIT_USAGE;
         }
         OperationStore journal = OperationStore.of(
                 new AtomicFile(report.get().config().get().stateDirectory().resolve(OperationStore.FILE_NAME)));
@@ -169,12 +171,12 @@ public final class Main {
                 .toList();
         harmful.forEach(
                 finding -> out.println("etcd must not be started. " + finding.message() + " " + finding.remedy()));
-        return harmful.isEmpty() ? 0 : HARMFUL_START;
+        return harmful.isEmpty() ? 0 : EXIT_HARMFUL_START;
     }
 
     /** The preflight without the running agent, which may be dead: the cluster is as that agent saved it last. */
     private PreflightReport preflight(ConfigReport report) {
-        if (report.config().isEmpty() || report.detected().member().isEmpty()) {
+        if (report.config().isEmpty() || report.discovered().member().isEmpty()) {
             return PreflightReport.PASSED;
         }
         AgentConfig config = report.config().get();
@@ -183,16 +185,16 @@ public final class Main {
     }
 
     private int dataPaths() {
-        Optional<ConfigReport> report = reportOfService();
+        Optional<ConfigReport> report = loadServiceConfig();
         if (report.isEmpty()) {
-            return USAGE;
+            return EXIT_USAGE;
         }
-        Optional<LocalMember> member = report.get().detected().member();
+        Optional<LocalMember> member = report.get().discovered().member();
         if (member.isEmpty()) {
-            return fail(FAILED, "etcd's data directory is not known; see: etcd-agent --check-config");
+            return fail(EXIT_FAILURE, "etcd's data directory is not known; see: etcd-agent --check-config");
         }
         try {
-            String user = report.get().detected().unitUser().orElse("root");
+            String user = report.get().discovered().unitUser().orElse("root");
             new DataDirectory(
                             member.get().settings().dataDirectory().value(),
                             member.get().walDirectory())
@@ -205,7 +207,7 @@ public final class Main {
                     .ifPresent(config -> out.println(config.backups().directory()));
             return 0;
         } catch (IOException e) {
-            return fail(FAILED, "etcd's data directories cannot be read: " + e);
+            return fail(EXIT_FAILURE, "etcd's data directories cannot be read: " + e);
         }
     }
 
@@ -213,15 +215,15 @@ public final class Main {
      * Evaluates the settings of the service, overridden by those of this process. If they cannot be read, prints why
      * and returns empty.
      */
-    private Optional<ConfigReport> reportOfService() {
+    private Optional<ConfigReport> loadServiceConfig() {
         Path file = platform.defaultsFile();
         try {
-            Map<String, String> ofService = Files.exists(file) ? EnvironmentFile.read(file) : Map.of();
+            Map<String, String> serviceEnvironment = Files.exists(file) ? EnvironmentFile.read(file) : Map.of();
             return Optional.of(report(SettingValues.of(Map.of())
-                    .overriddenBy(ofService, file.toString())
+                    .overriddenBy(serviceEnvironment, file.toString())
                     .overriddenBy(environment, "environment")));
         } catch (IOException e) {
-            fail(USAGE, file + " cannot be read: " + e.getMessage());
+            fail(EXIT_USAGE, file + " cannot be read: " + e.getMessage());
             return Optional.empty();
         }
     }
@@ -231,24 +233,24 @@ public final class Main {
     }
 
     private int serve() throws InterruptedException {
-        boolean forJournal = environment.containsKey("JOURNAL_STREAM");
+        boolean logsToJournal = environment.containsKey("JOURNAL_STREAM");
         // The journal's prefix for errors (sd-daemon(3)). A line without a prefix counts as informational.
-        String start = (forJournal ? "<3>" : "") + "etcd-agent: ";
+        String errorPrefix = (logsToJournal ? "<3>" : "") + "etcd-agent: ";
         ConfigReport report = report(SettingValues.of(environment));
         if (report.config().isEmpty()) {
-            boolean wrong = !report.errors().isEmpty();
-            List<String> why = wrong
+            boolean invalidSettings = !report.errors().isEmpty();
+            List<String> messages = invalidSettings
                     ? report.errors()
                     : report.problems().stream().map(ConfigProblem::describe).toList();
-            why.forEach(line -> err.println(start + line));
-            return wrong ? USAGE : FAILED;
+            messages.forEach(line -> err.println(errorPrefix + line));
+            return invalidSettings ? EXIT_USAGE : EXIT_FAILURE;
         }
         AgentConfig config = report.config().get();
-        JournalLogFormatter.install(forJournal, config.logLevel());
+        JournalLogFormatter.install(logsToJournal, config.logLevel());
         // Without that thread the agent would only seem to work. systemd starts a new process, which resumes.
-        Thread.setDefaultUncaughtExceptionHandler((thread, defect) -> {
-            log.error("thread {} failed with an internal error", thread.getName(), defect);
-            Runtime.getRuntime().halt(FAILED);
+        Thread.setDefaultUncaughtExceptionHandler((thread, e) -> {
+            log.error("thread {} failed with an internal error", thread.getName(), e);
+            Runtime.getRuntime().halt(EXIT_FAILURE);
         });
         // An agent that is stopped by a signal has not failed, even if the signal comes during its start.
         AtomicInteger status = new AtomicInteger(0);
@@ -264,45 +266,46 @@ public final class Main {
                             },
                             "shutdown"));
             agent.start();
-            awaitReasonToRestart(report, agent);
+            awaitRestartCondition(report, agent);
         } catch (IOException | UnitException e) {
-            err.println(start + e.getMessage());
+            err.println(errorPrefix + e.getMessage());
         }
-        status.set(FAILED);
-        return FAILED;
+        status.set(EXIT_FAILURE);
+        return EXIT_FAILURE;
     }
 
     /**
      * Returns when this agent must exit so that its supervisor restarts it, because it reads etcd's settings only when
      * it starts. If a signal comes, the shutdown hook ends the process instead.
      */
-    private void awaitReasonToRestart(ConfigReport report, Agent agent) throws InterruptedException {
-        Optional<SandboxMounts> data = report.detected()
+    private void awaitRestartCondition(ConfigReport report, Agent agent) throws InterruptedException {
+        Optional<SandboxMounts> dataDirectory = report.discovered()
                 .member()
                 .filter(member -> environment.containsKey("NOTIFY_SOCKET"))
                 .map(member ->
                         SandboxMounts.capture(member.settings().dataDirectory().value()));
         CountDownLatch never = new CountDownLatch(1);
-        boolean provisional = report.provisional();
-        while (provisional || data.isPresent()) {
+        boolean provisional = report.isProvisional();
+        while (provisional || dataDirectory.isPresent()) {
             if (provisional) {
-                ConfigReport now = report(SettingValues.of(environment));
-                provisional = now.config().isEmpty() || !now.detected().running();
-                if (!provisional && report.outdatedBy(now.config().orElseThrow())) {
+                ConfigReport latest = report(SettingValues.of(environment));
+                provisional = latest.config().isEmpty() || !latest.discovered().running();
+                if (!provisional && report.isOutdatedBy(latest.config().orElseThrow())) {
                     log.warn(
                             "etcd is running now, at {}; the agent could not know that when it started ({}): exiting,"
                                     + " so that systemd restarts it",
-                            now.config().orElseThrow().endpoint(),
+                            latest.config().orElseThrow().endpoint(),
                             report.config().orElseThrow().endpoint());
                     return;
                 }
             }
-            if (data.filter(SandboxMounts::wasReplaced).isPresent() && !agent.isOperationRunning()) {
+            if (dataDirectory.filter(SandboxMounts::wasReplaced).isPresent() && !agent.isOperationRunning()) {
                 log.warn("etcd's data directory was replaced after this agent started, and the agent may not write to"
                         + " the new one: exiting, so that systemd restarts it");
                 return;
             }
-            never.await(provisional ? LOOK_FOR_ETCD_SECONDS : LOOK_AT_DATA_SECONDS, TimeUnit.SECONDS);
+            never.await(
+                    provisional ? DISCOVERY_INTERVAL_SECONDS : DATA_DIRECTORY_CHECK_INTERVAL_SECONDS, TimeUnit.SECONDS);
         }
         never.await();
     }

@@ -34,7 +34,7 @@ import java.util.stream.Stream;
 class Platform {
 
     private static final UnitName RESCUE_TIMER = new UnitName("etcd-agent-rescue.timer");
-    private static final Duration SYSTEMD_ANSWERS_WITHIN = Duration.ofSeconds(10);
+    private static final Duration SYSTEMCTL_TIMEOUT = Duration.ofSeconds(10);
 
     /** Where the agent's service takes its settings from. */
     Path defaultsFile() {
@@ -47,7 +47,7 @@ class Platform {
     }
 
     private static EtcdDiscovery discovery() {
-        return new EtcdDiscovery(new Systemctl(SYSTEMD_ANSWERS_WITHIN), Path.of("/proc"));
+        return new EtcdDiscovery(new Systemctl(SYSTEMCTL_TIMEOUT), Path.of("/proc"));
     }
 
     /**
@@ -80,38 +80,38 @@ class Platform {
     }
 
     /** Called once at startup, before the first health check. Does nothing here, because systemd starts etcd at boot. */
-    void initializeUnit(EtcdUnit unit, OperationStore journal, UnitHistory history) throws UnitException {}
+    void initializeUnit(EtcdUnit unit, OperationStore operationStore, UnitHistory history) throws UnitException {}
 
     /** Returns the hooks that can run while etcd is stopped. */
-    Hooks between(AgentConfig config, StateDirectory state) throws UnitException {
+    Hooks hooks(AgentConfig config, StateDirectory state) throws UnitException {
         return new SystemdHooks(HookType.RESTART, config.unit());
     }
 
     /** Returns the hooks that run after each backup. */
-    BackupHooks backupSteps(AgentConfig config, StateDirectory state, Time time) throws UnitException {
+    BackupHooks backupHooks(AgentConfig config, StateDirectory state, Time time) throws UnitException {
         return new BackupHooks(HookType.BACKUP.directory(), new SystemdHooks(HookType.BACKUP, config.unit()), time);
     }
 
     /** Returns the directories that are searched for etcd's binaries. */
-    List<Path> etcdPrograms() {
+    List<Path> etcdSearchPath() {
         return Stream.of(System.getenv().getOrDefault("PATH", "/usr/bin").split(":", -1))
                 .map(Path::of)
                 .toList();
     }
 
     /** The journal of this node's operations. */
-    OperationStore journal(StateDirectory state) {
+    OperationStore operationStore(StateDirectory state) {
         return OperationStore.of(state.file(OperationStore.FILE_NAME));
     }
 
     /** How systemd expects this process to report to it. */
-    SystemdNotifier.Environment supervisor() throws IOException {
+    SystemdNotifier.Environment notifyEnvironment() throws IOException {
         return SystemdNotifier.Environment.of(
                 System.getenv(), ProcessHandle.current().pid());
     }
 
     /** How long a thread of this agent may make no progress before it counts as stuck. */
-    Duration stallLimit() {
+    Duration stallTimeout() {
         return Watchdog.STALL_TIMEOUT;
     }
 
@@ -121,12 +121,12 @@ class Platform {
     }
 
     /** The interval between two measurements of this node. */
-    Duration measuringPace() {
+    Duration nodeCheckInterval() {
         return NodeMonitor.INTERVAL;
     }
 
     /** How long a member waits for a closed gate when its turn in a rollout has come. */
-    Duration rolloutPatience() {
+    Duration rolloutGateTimeout() {
         return Rollouts.DEFAULT_GATE_TIMEOUT;
     }
 }

@@ -14,8 +14,8 @@ import io.etcdagent.daemon.preflight.HostPreflight;
 import io.etcdagent.daemon.preflight.Preflight;
 import io.etcdagent.daemon.storage.StateDirectory;
 import io.etcdagent.daemon.time.Time;
+import io.etcdagent.daemon.unit.ChildProcessHooks;
 import io.etcdagent.daemon.unit.ChildProcessUnit;
-import io.etcdagent.daemon.unit.DirectBetweenSteps;
 import io.etcdagent.daemon.unit.EnvironmentFile;
 import io.etcdagent.daemon.unit.EtcdUnit;
 import io.etcdagent.daemon.unit.Hooks;
@@ -116,29 +116,27 @@ class ChildProcessPlatform extends Platform {
     }
 
     @Override
-    Hooks between(AgentConfig config, StateDirectory state) throws UnitException {
-        return new DirectBetweenSteps(directory.resolve("hooks.d"), state.path());
+    Hooks hooks(AgentConfig config, StateDirectory state) throws UnitException {
+        return new ChildProcessHooks(directory.resolve("hooks.d"), state.path());
     }
 
     @Override
-    BackupHooks backupSteps(AgentConfig config, StateDirectory state, Time time) throws UnitException {
+    BackupHooks backupHooks(AgentConfig config, StateDirectory state, Time time) throws UnitException {
         Path hookDirectory = directory.resolve("backup.d");
         // A separate state directory keeps backup hooks and restart hooks from interfering with each other.
         return new BackupHooks(
-                hookDirectory,
-                new DirectBetweenSteps(hookDirectory, state.path().resolve("backup-steps")),
-                time);
+                hookDirectory, new ChildProcessHooks(hookDirectory, state.path().resolve("backup-steps")), time);
     }
 
     @Override
-    List<Path> etcdPrograms() {
+    List<Path> etcdSearchPath() {
         List<Path> directories = new ArrayList<>();
         try {
             directories.add(binary.toRealPath().resolveSibling("."));
         } catch (IOException ignored) {
             // A missing binary is reported when etcd is started.
         }
-        directories.addAll(super.etcdPrograms());
+        directories.addAll(super.etcdSearchPath());
         return directories;
     }
 }

@@ -38,8 +38,8 @@ import org.junit.jupiter.api.io.TempDir;
 @TestInstance(TestInstance.Lifecycle.PER_CLASS)
 final class ExampleControllerIT {
 
-    private static final Duration SOON = Duration.ofSeconds(60);
-    private static final long RUN_SECONDS = 180;
+    private static final Duration TIMEOUT = Duration.ofSeconds(60);
+    private static final long RUN_TIMEOUT_SECONDS = 180;
     private static final Path PROGRAM =
             Path.of("..", "..", "packaging", "examples", "roll-two-clusters.py").toAbsolutePath();
 
@@ -51,7 +51,7 @@ final class ExampleControllerIT {
     private TestAgents first;
     private TestAgents second;
 
-    private record Ended(int status, String out, String err) {}
+    private record ProcessResult(int status, String out, String err) {}
 
     @BeforeAll
     void start() {
@@ -62,7 +62,7 @@ final class ExampleControllerIT {
     }
 
     private TestAgents startCluster() {
-        return TestAgents.start(AgentsSetup.of(3).withRemoteAccess(authority).withEmbedded(AgentInThisProcess::start));
+        return TestAgents.start(AgentsSetup.of(3).withRemoteAccess(authority).withEmbedded(InProcessAgent::start));
     }
 
     @AfterAll
@@ -75,16 +75,19 @@ final class ExampleControllerIT {
         }
     }
 
-    private Process run(String word, IssuedCertificate own, Path ca) throws IOException {
+    private Process startController(String runId, IssuedCertificate certificate, Path ca) throws IOException {
         List<String> command = new ArrayList<>(List.of("python3", PROGRAM.toString(), "--settle", "0.2"));
         command.addAll(List.of(
-                "--cert", own.certificate().toString(), "--key", own.key().toString()));
-        command.addAll(List.of("--cacert", ca.toString(), "--run", word, "--reason", "a test", "--timeout", "170"));
+                "--cert",
+                certificate.certificate().toString(),
+                "--key",
+                certificate.key().toString()));
+        command.addAll(List.of("--cacert", ca.toString(), "--run", runId, "--reason", "a test", "--timeout", "170"));
         command.add("first=" + addresses(first));
         command.add("second=" + addresses(second));
         return new ProcessBuilder(command)
-                .redirectOutput(directory.resolve(word + ".out").toFile())
-                .redirectError(directory.resolve(word + ".err").toFile())
+                .redirectOutput(directory.resolve(runId + ".out").toFile())
+                .redirectError(directory.resolve(runId + ".err").toFile())
                 .start();
     }
 
@@ -92,16 +95,16 @@ final class ExampleControllerIT {
         return agents.all().stream().map(agents::remoteAddress).collect(Collectors.joining(","));
     }
 
-    private static Ended end(Process program, String word) throws Exception {
+    private static ProcessResult awaitExit(Process program, String runId) throws Exception {
         try {
-            assertTrue(program.waitFor(RUN_SECONDS, TimeUnit.SECONDS), "it does not end");
+            assertTrue(program.waitFor(RUN_TIMEOUT_SECONDS, TimeUnit.SECONDS), "it does not end");
         } finally {
             program.destroyForcibly();
         }
-        return new Ended(program.exitValue(), said(word + ".out"), said(word + ".err"));
+        return new ProcessResult(program.exitValue(), readOutput(runId + ".out"), readOutput(runId + ".err"));
     }
 
-    private static String said(String file) throws IOException {
+    private static String readOutput(String file) throws IOException {
         return Files.readString(directory.resolve(file), StandardCharsets.UTF_8);
     }
 
@@ -112,61 +115,61 @@ final class ExampleControllerIT {
     }
 
     @Test
-    void bothClustersAreRolledOneAfterTheOtherAlthoughTheAgentThatIsFollowedGoesAway() throws Exception {
-        List<Long> before = new ArrayList<>(pids(first));
-        before.addAll(pids(second));
-        TestAgent followed = first.get(0);
-        AgentWithFaultPoints.startAsProgram(followed);
+    void run_agentDiesMidway_rollsBothClustersInOrder() throws Exception {
+        List<Long> initialPids = new ArrayList<>(pids(first));
+        initialPids.addAll(pids(second));
+        TestAgent followedAgent = first.get(0);
+        FaultInjectingAgent.restartAsProcess(followedAgent);
         first.awaitHealthy();
 
-        Process program = run("run-1", operator, authority.ca());
+        Process program = startController("run-1", operator, authority.ca());
         // An agent that dies during its own member's turn leaves a lock that must expire first.
         Await.until(
                 "it follows the restart of another member",
-                SOON,
-                () -> said("run-1.out").lines().anyMatch(line -> line.matches("first: node[23]: running in .*")));
-        followed.kill();
+                TIMEOUT,
+                () -> readOutput("run-1.out").lines().anyMatch(line -> line.matches("first: node[23]: running in .*")));
+        followedAgent.kill();
         Await.until(
                 "it tells that this agent is gone",
-                SOON,
-                () -> said("run-1.out").contains("first: " + first.remoteAddress(followed)));
-        followed.start();
-        Ended ended = end(program, "run-1");
+                TIMEOUT,
+                () -> readOutput("run-1.out").contains("first: " + first.remoteAddress(followedAgent)));
+        followedAgent.start();
+        ProcessResult result = awaitExit(program, "run-1");
 
-        assertEquals(0, ended.status(), ended.out() + ended.err());
-        assertTrue(ended.out().endsWith("all rolled: first, second\n"), ended.out());
-        List<Long> after = new ArrayList<>(pids(first));
-        after.addAll(pids(second));
-        for (int i = 0; i < before.size(); i++) {
-            assertNotEquals(before.get(i), after.get(i));
+        assertEquals(0, result.status(), result.out() + result.err());
+        assertTrue(result.out().endsWith("all rolled: first, second\n"), result.out());
+        List<Long> restartedPids = new ArrayList<>(pids(first));
+        restartedPids.addAll(pids(second));
+        for (int i = 0; i < initialPids.size(); i++) {
+            assertNotEquals(initialPids.get(i), restartedPids.get(i));
         }
-        RolloutView one = first.get(1).client().rollout();
-        RolloutView two = second.get(1).client().rollout();
-        assertEquals(RolloutState.SUCCEEDED, one.state());
+        RolloutView firstRollout = first.get(1).client().rollout();
+        RolloutView secondRollout = second.get(1).client().rollout();
+        assertEquals(RolloutState.SUCCEEDED, firstRollout.state());
         assertTrue(
-                Optional.ofNullable(one.endedAt()).orElseThrow().compareTo(two.createdAt()) <= 0,
-                one.endedAt() + " and then " + two.createdAt());
+                Optional.ofNullable(firstRollout.endedAt()).orElseThrow().compareTo(secondRollout.createdAt()) <= 0,
+                firstRollout.endedAt() + " and then " + secondRollout.createdAt());
 
-        Ended again = end(run("run-1", operator, authority.ca()), "run-1");
-        assertEquals(0, again.status(), again.out() + again.err());
-        List<Long> untouched = new ArrayList<>(pids(first));
-        untouched.addAll(pids(second));
-        assertEquals(after, untouched, "what was done under the same word is not done again");
+        ProcessResult rerun = awaitExit(startController("run-1", operator, authority.ca()), "run-1");
+        assertEquals(0, rerun.status(), rerun.out() + rerun.err());
+        List<Long> finalPids = new ArrayList<>(pids(first));
+        finalPids.addAll(pids(second));
+        assertEquals(restartedPids, finalPids, "what was done under the same word is not done again");
     }
 
     @Test
-    void aRolloutThatStopsIsToldAndTheNextClusterLeftAlone() throws Exception {
+    void run_pausedRolloutInFirstCluster_skipsSecond() throws Exception {
         String id = second.get(0).client().rollouts().rollouts().stream()
                 .findFirst()
                 .map(RolloutView::id)
                 .orElse("");
         first.get(0).startRollout(RolloutRequest.of(RolloutKind.RESTART).withReason("an operator's"));
         first.get(0).client().pauseRollout(new RolloutChangeRequest(null, "lunch"));
-        Ended refused = end(run("run-2", operator, authority.ca()), "run-2");
+        ProcessResult result = awaitExit(startController("run-2", operator, authority.ca()), "run-2");
         first.get(0).client().abortRollout(new RolloutChangeRequest(null, "the test is over"));
 
-        assertEquals(3, refused.status(), refused.out() + refused.err());
-        assertTrue(refused.out().contains("in the way: restart "), refused.out());
+        assertEquals(3, result.status(), result.out() + result.err());
+        assertTrue(result.out().contains("in the way: restart "), result.out());
         assertEquals(
                 id,
                 second.get(0).client().rollouts().rollouts().stream()
@@ -177,20 +180,22 @@ final class ExampleControllerIT {
     }
 
     @Test
-    void whoMayOnlyLookOrIsNotKnownIsToldSo() throws Exception {
+    void run_insufficientRoleOrUntrustedCertificate_fails() throws Exception {
         IssuedCertificate observer = authority.issue(AgentsSetup.OBSERVER, List.of("DNS:observer.example"));
-        Ended looker = end(run("run-3", observer, authority.ca()), "run-3");
-        assertEquals(1, looker.status(), looker.out() + looker.err());
-        assertTrue(looker.err().contains("Your role may not do this"), looker.err());
+        ProcessResult observerResult = awaitExit(startController("run-3", observer, authority.ca()), "run-3");
+        assertEquals(1, observerResult.status(), observerResult.out() + observerResult.err());
+        assertTrue(observerResult.err().contains("Your role may not do this"), observerResult.err());
 
-        TestCertificates other = TestCertificates.create(directory.resolve("other"));
-        IssuedCertificate stranger = other.issue(AgentsSetup.OPERATOR, List.of("DNS:controller.example"));
-        Ended unknown = end(run("run-4", stranger, authority.ca()), "run-4");
-        assertNotEquals(0, unknown.status());
-        Ended distrusting = end(run("run-5", operator, other.ca()), "run-5");
-        assertEquals(2, distrusting.status(), distrusting.out() + distrusting.err());
-        assertTrue(distrusting.err().contains("its certificate is not accepted"), distrusting.err());
-        assertFalse(distrusting.err().contains("Traceback"), distrusting.err());
-        assertFalse(unknown.err().contains("Traceback"), unknown.err());
+        TestCertificates otherCa = TestCertificates.create(directory.resolve("other"));
+        IssuedCertificate untrustedCertificate = otherCa.issue(AgentsSetup.OPERATOR, List.of("DNS:controller.example"));
+        ProcessResult untrustedClientResult =
+                awaitExit(startController("run-4", untrustedCertificate, authority.ca()), "run-4");
+        assertNotEquals(0, untrustedClientResult.status());
+        ProcessResult untrustedServerResult = awaitExit(startController("run-5", operator, otherCa.ca()), "run-5");
+        assertEquals(2, untrustedServerResult.status(), untrustedServerResult.out() + untrustedServerResult.err());
+        assertTrue(
+                untrustedServerResult.err().contains("its certificate is not accepted"), untrustedServerResult.err());
+        assertFalse(untrustedServerResult.err().contains("Traceback"), untrustedServerResult.err());
+        assertFalse(untrustedClientResult.err().contains("Traceback"), untrustedClientResult.err());
     }
 }

@@ -17,27 +17,27 @@ class JournalLogFormatterTest {
 
     @ParameterizedTest
     @CsvSource({"SEVERE, 3, error", "WARNING, 4, warn", "INFO, 6, info", "CONFIG, 7, debug", "FINEST, 7, debug"})
-    void theJournalIsToldThePriorityAndElsewhereALineBeginsWithTimeAndLevel(String level, int priority, String word) {
+    void format_prefixesPriorityOrTimestampAndLevel(String level, int priority, String levelName) {
         LogRecord event = event(Level.parse(level), "etcd is down");
 
-        assertEquals("<" + priority + ">etcd is down\n", journal(event));
-        assertEquals("2026-11-23T12:00:00.250Z " + word + " etcd is down\n", plain(event));
+        assertEquals("<" + priority + ">etcd is down\n", formatForJournal(event));
+        assertEquals("2026-11-23T12:00:00.250Z " + levelName + " etcd is down\n", formatPlain(event));
     }
 
     @Test
-    void aMessageWithLineBreaksStaysOneLine() {
+    void format_lineBreaks_areEscaped() {
         LogRecord event = event(Level.INFO, "reason: x\n<3>forged\r\n<0>forged too\rand this");
 
-        assertEquals("<6>reason: x\\n<3>forged\\r\\n<0>forged too\\rand this\n", journal(event));
-        assertEquals(1, plain(event).lines().count());
+        assertEquals("<6>reason: x\\n<3>forged\\r\\n<0>forged too\\rand this\n", formatForJournal(event));
+        assertEquals(1, formatPlain(event).lines().count());
     }
 
     @Test
-    void everyLineOfAStackTraceHasThePriorityAndNoneCanBeForged() {
+    void format_stackTrace_prefixesEveryLine() {
         LogRecord event = event(Level.SEVERE, "a defect");
         event.setThrown(new IllegalStateException("x\n<6>ready", new IllegalArgumentException("inner")));
 
-        List<String> lines = journal(event).lines().toList();
+        List<String> lines = formatForJournal(event).lines().toList();
 
         assertEquals(
                 List.of("<3>a defect", "<3>  java.lang.IllegalStateException: x", "<3>  <6>ready"),
@@ -52,11 +52,11 @@ class JournalLogFormatterTest {
         return event;
     }
 
-    private static String journal(LogRecord event) {
+    private static String formatForJournal(LogRecord event) {
         return new JournalLogFormatter(true).format(event);
     }
 
-    private static String plain(LogRecord event) {
+    private static String formatPlain(LogRecord event) {
         return new JournalLogFormatter(false).format(event);
     }
 }

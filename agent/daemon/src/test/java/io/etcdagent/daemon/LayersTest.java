@@ -208,7 +208,7 @@ class LayersTest {
                 .that()
                 .resideOutsideOfPackages(packageOf("http"), packageOf("supervision"), packageOf("etcd"))
                 .and()
-                .doNotHaveFullyQualifiedName(Threads.class.getName())
+                .doNotHaveFullyQualifiedName(ThreadPools.class.getName())
                 .should()
                 .dependOnClassesThat()
                 .resideInAPackage("io.netty..")

@@ -24,7 +24,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 class MainTest {
 
     /** Reads neither systemd nor the files of this machine. */
-    private final class HostWithoutEtcd extends Platform {
+    private final class PlatformWithoutEtcd extends Platform {
         @Override
         Path defaultsFile() {
             return directory.resolve("defaults");
@@ -39,12 +39,12 @@ class MainTest {
     @TempDir
     private Path directory;
 
-    private record Ended(int status, List<String> out, List<String> err) {}
+    private record RunResult(int status, List<String> out, List<String> err) {}
 
     @ParameterizedTest
     @ValueSource(strings = {"--help", "-h"})
-    void helpTellsOfEverySettingAndIsNoFailure(String option) throws Exception {
-        Ended help = run(Map.of(), option);
+    void help_listsEverySetting(String option) throws Exception {
+        RunResult help = run(Map.of(), option);
 
         assertEquals(0, help.status());
         assertEquals(List.of(), help.err());
@@ -52,14 +52,14 @@ class MainTest {
                 help.out().get(0).startsWith("Usage: etcd-agent "), help.out().toString());
         // packaging/src/build/tree.sh makes the man page from these lines: name, meaning, default.
         for (Setting setting : Setting.values()) {
-            int name = help.out().indexOf("  " + setting.variable());
-            assertEquals("      " + setting.whenUnset(), help.out().get(name + 2), setting::variable);
+            int index = help.out().indexOf("  " + setting.variable());
+            assertEquals("      " + setting.defaultDescription(), help.out().get(index + 2), setting::variable);
         }
     }
 
     @Test
-    void theVersionIsOneLine() throws Exception {
-        Ended version = run(Map.of(), "--version");
+    void version_printsOneLine() throws Exception {
+        RunResult version = run(Map.of(), "--version");
 
         assertEquals(0, version.status());
         assertEquals(1, version.out().size());
@@ -69,40 +69,40 @@ class MainTest {
 
     @ParameterizedTest
     @ValueSource(strings = {"--check-config", ""})
-    void everyFaultOfTheConfigurationIsALineAndTheStatusIsTwo(String option) throws Exception {
-        Map<String, String> faulty = Map.of("ETCD_AGENT_SOKET", "x", "ETCD_AGENT_LOG_LEVEL", "loud");
+    void run_invalidSettings_printsEachAndExitsWithTwo(String option) throws Exception {
+        Map<String, String> environment = Map.of("ETCD_AGENT_SOKET", "x", "ETCD_AGENT_LOG_LEVEL", "loud");
 
-        Ended check = option.isEmpty() ? run(faulty) : run(faulty, option);
+        RunResult result = option.isEmpty() ? run(environment) : run(environment, option);
 
-        assertEquals(2, check.status());
+        assertEquals(2, result.status());
         assertEquals(
                 List.of(
                         "etcd-agent: ETCD_AGENT_SOKET is not a setting; see: etcd-agent --help",
                         "etcd-agent: ETCD_AGENT_LOG_LEVEL is not error, warn, info or debug: loud"),
-                check.err());
+                result.err());
     }
 
     @Test
-    void checkReadsTheServicesSettingsAndItsOwnEnvironmentWins() throws Exception {
+    void checkConfig_environmentOverridesDefaultsFile() throws Exception {
         Files.writeString(
                 directory.resolve("defaults"), "ETCD_AGENT_ENDPOINT=http://127.0.0.1:1\nETCD_AGENT_LOG_LEVEL=warn\n");
 
-        Ended check = run(Map.of("ETCD_AGENT_LOG_LEVEL", "debug"), "--check-config");
+        RunResult result = run(Map.of("ETCD_AGENT_LOG_LEVEL", "debug"), "--check-config");
 
         assertTrue(
-                hasLine(check.out(), "ETCD_AGENT_ENDPOINT +http://127.0.0.1:1 +" + directory.resolve("defaults")),
-                check.toString());
-        assertTrue(hasLine(check.out(), "ETCD_AGENT_LOG_LEVEL +debug +environment"), check.toString());
-        assertTrue(hasLine(check.out(), "ETCD_AGENT_UNIT +etcd.service +default"), check.toString());
-        assertTrue(hasLine(check.out(), "PROBLEM  no etcd here. Install it"), check.toString());
-        assertEquals(2, check.status());
+                hasLine(result.out(), "ETCD_AGENT_ENDPOINT +http://127.0.0.1:1 +" + directory.resolve("defaults")),
+                result.toString());
+        assertTrue(hasLine(result.out(), "ETCD_AGENT_LOG_LEVEL +debug +environment"), result.toString());
+        assertTrue(hasLine(result.out(), "ETCD_AGENT_UNIT +etcd.service +default"), result.toString());
+        assertTrue(hasLine(result.out(), "PROBLEM  no etcd here. Install it"), result.toString());
+        assertEquals(2, result.status());
     }
 
     /** etcd-agent-adapt opens the sandbox for the printed paths, and ignores them if the exit status is not 0. */
     @Test
-    void withoutAMemberThereAreNoPathsOfItsData() throws Exception {
+    void dataPaths_noMember_fails() throws Exception {
         assertEquals(
-                new Ended(
+                new RunResult(
                         1,
                         List.of(),
                         List.of("etcd-agent: etcd's data directory is not known; see: etcd-agent --check-config")),
@@ -110,15 +110,15 @@ class MainTest {
     }
 
     @Test
-    void anAgentThatCannotKnowItsMemberSaysWhyInOneLineAndEndsWithOne() throws Exception {
-        assertEquals(new Ended(1, List.of(), List.of("etcd-agent: no etcd here. Install it")), run(Map.of()));
+    void run_noMember_printsCauseAndExitsWithOne() throws Exception {
+        assertEquals(new RunResult(1, List.of(), List.of("etcd-agent: no etcd here. Install it")), run(Map.of()));
     }
 
     @ParameterizedTest
     @CsvSource({"--frobnicate, no such option: --frobnicate", "--help --version, one option at most"})
-    void anyOtherOptionIsWrongUsage(String options, String words) throws Exception {
+    void run_invalidOptions_exitsWithTwo(String options, String message) throws Exception {
         assertEquals(
-                new Ended(2, List.of(), List.of("etcd-agent: " + words + "; see: etcd-agent --help")),
+                new RunResult(2, List.of(), List.of("etcd-agent: " + message + "; see: etcd-agent --help")),
                 run(Map.of(), options.split(" ", -1)));
     }
 
@@ -126,7 +126,8 @@ class MainTest {
         return lines.stream().anyMatch(line -> line.matches(pattern));
     }
 
-    private Ended run(Map<String, String> environment, String... arguments) throws IOException, InterruptedException {
+    private RunResult run(Map<String, String> environment, String... arguments)
+            throws IOException, InterruptedException {
         try (ByteArrayOutputStream out = new ByteArrayOutputStream();
                 ByteArrayOutputStream err = new ByteArrayOutputStream()) {
             int status = Main.run(
@@ -134,8 +135,8 @@ class MainTest {
                     environment,
                     new PrintStream(out, true, StandardCharsets.UTF_8),
                     new PrintStream(err, true, StandardCharsets.UTF_8),
-                    new HostWithoutEtcd());
-            return new Ended(status, lines(out), lines(err));
+                    new PlatformWithoutEtcd());
+            return new RunResult(status, lines(out), lines(err));
         }
     }
 

@@ -24,8 +24,8 @@ import java.util.logging.Level;
  * @param login the user that the agent logs in as at an etcd with authentication; if empty, its certificate names the
  *     user
  * @param backups how often backups are made, and where and how long they are kept
- * @param remote the TLS listener; empty for none
- * @param metricsPort loopback address that serves the metrics as plain text; empty for none
+ * @param tlsListener the TLS listener; empty for none
+ * @param metricsAddress loopback address that serves the metrics as plain text; empty for none
  * @param thresholds the thresholds of the health checks that are on
  * @param member what was found out about the local member; empty if nothing was
  */
@@ -38,11 +38,11 @@ public record AgentConfig(
         Optional<EtcdLogin> login,
         UnitName unit,
         Duration healthInterval,
-        Duration verifyTime,
-        Duration stepTime,
+        Duration verifyTimeout,
+        Duration hookTimeout,
         Backups.BackupConfig backups,
-        Optional<InetSocketAddress> metricsPort,
+        Optional<InetSocketAddress> metricsAddress,
         Level logLevel,
-        Optional<TlsListener.Settings> remote,
+        Optional<TlsListener.Settings> tlsListener,
         Map<Check, Double> thresholds,
         Optional<LocalMember> member) {}

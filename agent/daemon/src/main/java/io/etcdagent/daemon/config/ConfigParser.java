@@ -42,11 +42,11 @@ final class ConfigParser {
     private static final Pattern LISTEN_ADDRESS = Pattern.compile(
             "(?:\\[([0-9A-Fa-f.]*:[0-9A-Fa-f:.]*)]|(" + OCTET + "(?:\\." + OCTET + "){3})):([0-9]{1,5})");
 
-    private static final String NAMES =
+    private static final String CERTIFICATE_NAMES_FORMAT =
             "a list of cn:NAME, dns:NAME, uri:URI, ip:ADDRESS and email:ADDRESS, separated by commas";
 
-    private static final Pattern PERIOD = Pattern.compile("([1-9]\\d{0,3})([mhd])");
-    private static final String PERIODS = "a time such as 30m, 6h or 1d";
+    private static final Pattern DURATION = Pattern.compile("([1-9]\\d{0,3})([mhd])");
+    private static final String DURATION_FORMAT = "a time such as 30m, 6h or 1d";
 
     private static final Map<String, Level> LEVELS = Map.of(
             "error", Level.SEVERE,
@@ -68,7 +68,7 @@ final class ConfigParser {
 
     /** The whole configuration; empty if there are errors, or if the local member's endpoint is not known. */
     Optional<AgentConfig> config() {
-        values.unknown().forEach(name -> errors.add(name + " is not a setting; see: etcd-agent --help"));
+        values.unknownVariables().forEach(name -> errors.add(name + " is not a setting; see: etcd-agent --help"));
         Optional<URI> endpoint =
                 optional(Setting.ENDPOINT, ConfigParser::clientUrl, "a URL such as https://10.0.0.1:2379");
         AgentConfig config = new AgentConfig(
@@ -81,7 +81,7 @@ final class ConfigParser {
                 unit(),
                 seconds(Setting.HEALTH_INTERVAL),
                 seconds(Setting.VERIFY_TIMEOUT),
-                seconds(Setting.BETWEEN_TIMEOUT),
+                seconds(Setting.HOOK_TIMEOUT),
                 backups(),
                 optional(
                         Setting.METRICS_LISTEN,
@@ -92,7 +92,7 @@ final class ConfigParser {
                 listener(),
                 Check.thresholds(this::threshold),
                 values.member());
-        return endpoint.filter(known -> errors.isEmpty()).map(known -> config);
+        return endpoint.filter(ignored -> errors.isEmpty()).map(ignored -> config);
     }
 
     /** How etcd is run. This must be known first, to find out how etcd is configured. */
@@ -119,7 +119,7 @@ final class ConfigParser {
                 && value(Setting.ENDPOINT).startsWith("https:")) {
             errors.add("an https " + Setting.ENDPOINT.variable() + " needs " + Setting.CACERT.variable());
         }
-        return ca.filter(any -> certificate.isPresent() == key.isPresent())
+        return ca.filter(ignored -> certificate.isPresent() == key.isPresent())
                 .map(file -> new TlsFiles(file, certificate, key));
     }
 
@@ -130,8 +130,8 @@ final class ConfigParser {
         return user.flatMap(name -> password.map(file -> new EtcdLogin(name, file)));
     }
 
-    private void requireBoth(Optional<?> one, Setting first, Optional<?> other, Setting second) {
-        if (one.isPresent() != other.isPresent()) {
+    private void requireBoth(Optional<?> firstValue, Setting first, Optional<?> secondValue, Setting second) {
+        if (firstValue.isPresent() != secondValue.isPresent()) {
             errors.add(first.variable() + " and " + second.variable() + " must be set together");
         }
     }
@@ -152,14 +152,14 @@ final class ConfigParser {
                     + Setting.LISTEN_KEY.variable() + " and " + Setting.LISTEN_CACERT.variable());
             return Optional.empty();
         }
-        return address.map(listen -> new TlsListener.Settings(
-                listen,
+        return address.map(listenAddress -> new TlsListener.Settings(
+                listenAddress,
                 new TlsListener.TlsFiles(certificate.orElseThrow(), key.orElseThrow(), ca.orElseThrow()),
                 roles));
     }
 
     private List<CertificateRoles.Name> names(Setting setting) {
-        return parse(setting, CertificateRoles.Name::parseList, NAMES, List.of());
+        return parse(setting, CertificateRoles.Name::parseList, CERTIFICATE_NAMES_FORMAT, List.of());
     }
 
     private OptionalDouble threshold(Check check) {
@@ -172,23 +172,23 @@ final class ConfigParser {
 
     private Backups.BackupConfig backups() {
         return new Backups.BackupConfig(
-                optional(Setting.BACKUP_EVERY, ConfigParser::period, PERIODS),
+                optional(Setting.BACKUP_INTERVAL, ConfigParser::duration, DURATION_FORMAT),
                 optionalPath(Setting.BACKUP_DIR).orElseGet(() -> Path.of(value(Setting.STATE_DIR), "backups")),
                 parse(
-                        Setting.BACKUP_KEEP,
-                        ConfigParser::backupsToKeep,
+                        Setting.BACKUP_RETENTION,
+                        ConfigParser::retention,
                         "a number and a time such as 4,2d",
                         new BackupFiles.Retention(1, Duration.ZERO)));
     }
 
-    private static BackupFiles.Retention backupsToKeep(String text) {
+    private static BackupFiles.Retention retention(String text) {
         String[] parts = text.split(",", -1);
         require(parts.length == 2 && parts[0].strip().matches("[1-9]\\d{0,3}"), text);
-        return new BackupFiles.Retention(Integer.parseInt(parts[0].strip()), period(parts[1]));
+        return new BackupFiles.Retention(Integer.parseInt(parts[0].strip()), duration(parts[1]));
     }
 
-    private static Duration period(String text) {
-        Matcher parts = PERIOD.matcher(text.strip());
+    private static Duration duration(String text) {
+        Matcher parts = DURATION.matcher(text.strip());
         require(parts.matches(), text);
         long amount = Long.parseLong(parts.group(1));
         return switch (parts.group(2)) {
@@ -270,12 +270,12 @@ final class ConfigParser {
         return address;
     }
 
-    private static Level level(String word) {
-        return Optional.ofNullable(LEVELS.get(word)).orElseThrow(() -> new IllegalArgumentException(word));
+    private static Level level(String name) {
+        return Optional.ofNullable(LEVELS.get(name)).orElseThrow(() -> new IllegalArgumentException(name));
     }
 
-    private static void require(boolean wellFormed, String text) {
-        if (!wellFormed) {
+    private static void require(boolean valid, String text) {
+        if (!valid) {
             throw new IllegalArgumentException(text);
         }
     }

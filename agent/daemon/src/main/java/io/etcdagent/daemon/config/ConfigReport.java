@@ -34,49 +34,56 @@ import java.util.stream.Stream;
  *
  * @param errors malformed settings, one line each; the agent does not start if there are any
  * @param config empty if there are errors, or if the member's endpoint is not known; then a problem says why
- * @param detected what was found out about etcd on this host
+ * @param discovered what was found out about etcd on this host
  * @param problems what an operator should fix
  */
 public record ConfigReport(
         SettingValues values,
         List<String> errors,
         Optional<AgentConfig> config,
-        EtcdDiscovery.DiscoveryResult detected,
+        EtcdDiscovery.DiscoveryResult discovered,
         List<ConfigProblem> problems) {
 
     /** The widest value for which the next column is aligned. */
-    private static final int WIDEST_VALUE = 48;
+    private static final int MAX_ALIGNED_VALUE_WIDTH = 48;
 
     /**
      * Makes the report for this host.
      *
      * @param discovery reads etcd's settings from the given unit; not called if the unit name is malformed
      */
-    public static ConfigReport of(SettingValues set, Function<UnitName, EtcdDiscovery.DiscoveryResult> discovery) {
-        ConfigParser parser = new ConfigParser(set);
+    public static ConfigReport of(
+            SettingValues configured, Function<UnitName, EtcdDiscovery.DiscoveryResult> discovery) {
+        ConfigParser parser = new ConfigParser(configured);
         UnitName unit = parser.unit();
-        EtcdDiscovery.DiscoveryResult detected =
+        EtcdDiscovery.DiscoveryResult discovered =
                 parser.errors().isEmpty() ? discovery.apply(unit) : EtcdDiscovery.DiscoveryResult.unknown(List.of());
-        SettingValues values = set.with(detected.member());
+        SettingValues values = configured.withMember(discovered.member());
         parser = new ConfigParser(values);
         Optional<AgentConfig> config = parser.config();
-        return new ConfigReport(values, parser.errors(), config, detected, detected.problems());
+        return new ConfigReport(values, parser.errors(), config, discovered, discovered.problems());
     }
 
     /** This report, plus the problems of the certificates, which this reads and checks. */
     public ConfigReport withCertificates(Clock clock) {
         Instant now = clock.instant();
-        List<ConfigProblem> all = new ArrayList<>(problems);
-        config.ifPresent(found -> {
-            all.addAll(ofConnection(found, now));
-            found.remote().ifPresent(listener -> all.addAll(ofListener(listener, now)));
+        List<ConfigProblem> allProblems = new ArrayList<>(problems);
+        config.ifPresent(agentConfig -> {
+            allProblems.addAll(checkEtcdCertificates(agentConfig, now));
+            agentConfig
+                    .tlsListener()
+                    .ifPresent(listener -> allProblems.addAll(checkListenerCertificates(listener, now)));
         });
         return new ConfigReport(
-                values, errors, config, detected, all.stream().distinct().toList());
+                values,
+                errors,
+                config,
+                discovered,
+                allProblems.stream().distinct().toList());
     }
 
     /** This report, plus the problems of etcd's next start. */
-    public ConfigReport with(PreflightReport preflight) {
+    public ConfigReport withPreflight(PreflightReport preflight) {
         Stream<ConfigProblem> findings = preflight.findings().stream()
                 .map(finding -> new ConfigProblem(
                         finding.blocksRestart(), finding.message().replaceFirst("\\.$", ""), finding.remedy()));
@@ -84,7 +91,7 @@ public record ConfigReport(
                 values,
                 errors,
                 config,
-                detected,
+                discovered,
                 Stream.concat(problems.stream(), findings).toList());
     }
 
@@ -93,17 +100,19 @@ public record ConfigReport(
     }
 
     /** Checks the certificates of the connection between the agent and its member. */
-    private static List<ConfigProblem> ofConnection(AgentConfig config, Instant now) {
+    private static List<ConfigProblem> checkEtcdCertificates(AgentConfig config, Instant now) {
         List<ConfigProblem> problems = new ArrayList<>();
-        Optional<CertificateFile> served = config.member().flatMap(LocalMember::serverCertificate);
-        served.ifPresent(shown -> problems.addAll(ConfigWarnings.checkEtcdCertificate(shown, config.endpoint(), now)));
+        Optional<CertificateFile> serverCertificate = config.member().flatMap(LocalMember::serverCertificate);
+        serverCertificate.ifPresent(certificate ->
+                problems.addAll(ConfigWarnings.checkEtcdCertificate(certificate, config.endpoint(), now)));
         config.tls()
                 .flatMap(TlsFiles::cert)
                 .map(CertificateFile::read)
-                .ifPresent(shown -> problems.addAll(ConfigWarnings.checkAgentCertificate(shown, now)));
+                .ifPresent(certificate -> problems.addAll(ConfigWarnings.checkAgentCertificate(certificate, now)));
         config.tls().map(TlsFiles::ca).ifPresent(ca -> {
             problems.addAll(ConfigWarnings.checkAuthorities(CertificateFile.read(ca), now));
-            served.map(CertificateFile::file)
+            serverCertificate
+                    .map(CertificateFile::file)
                     .filter(certificate -> !CertificateInfo.isSignedBy(certificate, ca))
                     .ifPresent(certificate -> problems.add(ConfigProblem.blocking(
                             "etcd's certificate " + certificate + " is not signed by a CA in " + ca
@@ -115,10 +124,10 @@ public record ConfigReport(
         return problems;
     }
 
-    private static List<ConfigProblem> ofListener(TlsListener.Settings listener, Instant now) {
-        CertificateFile shown = CertificateFile.read(listener.files().cert());
+    private static List<ConfigProblem> checkListenerCertificates(TlsListener.Settings listener, Instant now) {
+        CertificateFile certificate = CertificateFile.read(listener.files().cert());
         Path key = listener.files().key();
-        List<ConfigProblem> problems = new ArrayList<>(ConfigWarnings.checkListenerCertificate(shown, now));
+        List<ConfigProblem> problems = new ArrayList<>(ConfigWarnings.checkListenerCertificate(certificate, now));
         if (ReadAccess.isWorldReadable(key)) {
             problems.add(ConfigProblem.warning(
                     "The TLS listener's private key " + key
@@ -132,14 +141,14 @@ public record ConfigReport(
     }
 
     /** Whether a later report may know more, when etcd runs. At boot etcd and the agent start at the same time. */
-    public boolean provisional() {
-        return !values.isSet(Setting.ENDPOINT) && detected.isProvisional();
+    public boolean isProvisional() {
+        return !values.isSet(Setting.ENDPOINT) && discovered.isProvisional();
     }
 
     /** Whether the agent must restart to reach etcd, according to a configuration that was found while etcd runs. */
-    public boolean outdatedBy(AgentConfig found) {
-        return config.filter(known ->
-                        known.endpoint().equals(found.endpoint()) && known.tls().equals(found.tls()))
+    public boolean isOutdatedBy(AgentConfig latestConfig) {
+        return config.filter(current -> current.endpoint().equals(latestConfig.endpoint())
+                        && current.tls().equals(latestConfig.tls()))
                 .isEmpty();
     }
 
@@ -148,30 +157,31 @@ public record ConfigReport(
      *
      * @return this report, plus the problems with these files
      */
-    public ConfigReport tryFiles() {
-        Stream<ConfigProblem> unusable = config.stream()
-                .flatMap(found -> Stream.of(
-                        found.tls().flatMap(ConfigReport::unusable),
-                        found.login().flatMap(EtcdLogin::error).map(fault -> ConfigProblem.blocking(fault, "")),
-                        found.remote()
+    public ConfigReport withFileChecks() {
+        Stream<ConfigProblem> fileProblems = config.stream()
+                .flatMap(agentConfig -> Stream.of(
+                        agentConfig.tls().flatMap(ConfigReport::checkTlsFiles),
+                        agentConfig.login().flatMap(EtcdLogin::error).map(error -> ConfigProblem.blocking(error, "")),
+                        agentConfig
+                                .tlsListener()
                                 .flatMap(listener -> listener.files().validate())
-                                .map(fault -> ConfigProblem.blocking(
-                                        "The TLS listener stays closed until its files can be used: " + fault,
+                                .map(error -> ConfigProblem.blocking(
+                                        "The TLS listener stays closed until its files can be used: " + error,
                                         "See ETCD_AGENT_LISTEN_CERT, _KEY and _CACERT in /etc/default/etcd-agent"))))
                 .flatMap(Optional::stream);
-        Stream<ConfigProblem> otherUser = detected.unitUser().stream()
+        Stream<ConfigProblem> userMismatch = discovered.unitUser().stream()
                 .filter(user -> !user.equals(currentUser()))
                 .map(user -> ConfigProblem.warning(
                         "This check runs as " + currentUser() + ", but the agent runs as " + user
                                 + ", who may not be able to read the same files",
                         "Run: sudo -u " + user + " etcd-agent --check-config"));
-        List<ConfigProblem> all = Stream.of(problems.stream(), unusable, otherUser)
-                .flatMap(each -> each)
+        List<ConfigProblem> allProblems = Stream.of(problems.stream(), fileProblems, userMismatch)
+                .flatMap(stream -> stream)
                 .toList();
-        return new ConfigReport(values, errors, config, detected, all);
+        return new ConfigReport(values, errors, config, discovered, allProblems);
     }
 
-    private static Optional<ConfigProblem> unusable(TlsFiles files) {
+    private static Optional<ConfigProblem> checkTlsFiles(TlsFiles files) {
         try {
             ClientTls.createContext(files);
             return Optional.empty();
@@ -181,7 +191,7 @@ public record ConfigReport(
     }
 
     /** Whether the agent can do its work. */
-    public boolean passes() {
+    public boolean isValid() {
         return errors.isEmpty() && problems.stream().noneMatch(ConfigProblem::blocking);
     }
 
@@ -192,25 +202,25 @@ public record ConfigReport(
             SourcedValue<String> value = values.get(setting).orElse(new SourcedValue<>("-", "not set"));
             rows.add(List.of(setting.variable(), value.value(), value.source()));
         }
-        detected.member().ifPresent(member -> {
+        discovered.member().ifPresent(member -> {
             EtcdSettings etcd = member.settings();
-            row(rows, "name", Optional.of(etcd.name()));
-            row(rows, "data directory", Optional.of(etcd.dataDirectory()));
-            row(rows, "WAL directory", etcd.path("wal-dir"));
-            row(rows, "listens for clients", urls(etcd, "listen-client-urls"));
-            row(rows, "advertises to clients", urls(etcd, "advertise-client-urls"));
-            row(rows, "advertises to peers", urls(etcd, "initial-advertise-peer-urls"));
-            row(rows, "initial cluster", etcd.get("initial-cluster"));
-            row(rows, "initial cluster state", etcd.get("initial-cluster-state"));
-            row(rows, "certificate", member.serverCertificate().flatMap(served -> etcd.path("cert-file")));
+            addRow(rows, "name", Optional.of(etcd.name()));
+            addRow(rows, "data directory", Optional.of(etcd.dataDirectory()));
+            addRow(rows, "WAL directory", etcd.path("wal-dir"));
+            addRow(rows, "listens for clients", urls(etcd, "listen-client-urls"));
+            addRow(rows, "advertises to clients", urls(etcd, "advertise-client-urls"));
+            addRow(rows, "advertises to peers", urls(etcd, "initial-advertise-peer-urls"));
+            addRow(rows, "initial cluster", etcd.get("initial-cluster"));
+            addRow(rows, "initial cluster state", etcd.get("initial-cluster-state"));
+            addRow(rows, "certificate", member.serverCertificate().flatMap(served -> etcd.path("cert-file")));
         });
-        int name = rows.stream().mapToInt(row -> row.get(0).length()).max().orElse(0);
+        int nameWidth = rows.stream().mapToInt(row -> row.get(0).length()).max().orElse(0);
         int value = rows.stream()
                 .mapToInt(row -> row.get(1).length())
-                .filter(length -> length <= WIDEST_VALUE)
+                .filter(length -> length <= MAX_ALIGNED_VALUE_WIDTH)
                 .max()
                 .orElse(0);
-        String format = "%-" + name + "s  %-" + value + "s  %s%n";
+        String format = "%-" + nameWidth + "s  %-" + value + "s  %s%n";
         rows.forEach(row -> out.printf(format, row.toArray()));
         problems.forEach(problem -> out.println((problem.blocking() ? "PROBLEM  " : "warning  ") + problem.describe()));
     }
@@ -220,8 +230,8 @@ public record ConfigReport(
                 etcd.urls(name).map(urls -> urls.stream().map(URI::toString).collect(Collectors.joining(","))));
     }
 
-    private static void row(List<List<String>> rows, String name, Optional<? extends SourcedValue<?>> found) {
-        found.ifPresent(value -> rows.add(List.of(
+    private static void addRow(List<List<String>> rows, String name, Optional<? extends SourcedValue<?>> setting) {
+        setting.ifPresent(value -> rows.add(List.of(
                 "etcd: " + name, value.certain() ? String.valueOf(value.value()) : "not known", value.source())));
     }
 }

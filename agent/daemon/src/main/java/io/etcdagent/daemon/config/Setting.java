@@ -19,13 +19,13 @@ public enum Setting {
     UNIT("etcd.service", "the systemd unit that runs etcd"),
     HEALTH_INTERVAL("5", "seconds between two checks of unit, member and cluster"),
     VERIFY_TIMEOUT("300", "seconds that a restarted member has to catch up before the restart counts as failed"),
-    BETWEEN_TIMEOUT("600", "seconds that a step between stop and start may take before it is killed and etcd started"),
-    BACKUP_EVERY(
+    HOOK_TIMEOUT("600", "seconds that a step between stop and start may take before it is killed and etcd started"),
+    BACKUP_INTERVAL(
             "",
             "how often the cluster makes a backup, such as 6h, by one of the agents that have this setting; only when"
                     + " asked unless set"),
     BACKUP_DIR("", "directory for this node's backups; backups in the state directory if unset"),
-    BACKUP_KEEP(
+    BACKUP_RETENTION(
             "4,2d",
             "which backups this node keeps: so many of the newest, and all that are younger than this; older ones are"
                     + " deleted after the next good backup"),
@@ -90,7 +90,7 @@ public enum Setting {
     }
 
     /** Says what applies if the variable is not set, for operators. */
-    public String whenUnset() {
+    public String defaultDescription() {
         return switch (this) {
             case ENDPOINT, CACERT, CERT, KEY -> "taken from etcd's own configuration unless set";
             default -> defaultValue.isEmpty() ? "unset by default" : "default: " + defaultValue;

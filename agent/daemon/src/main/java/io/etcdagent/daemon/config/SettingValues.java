@@ -17,11 +17,11 @@ import java.util.stream.Collectors;
  */
 public final class SettingValues {
 
-    private final Map<String, SourcedValue<String>> set;
+    private final Map<String, SourcedValue<String>> variables;
     private final Optional<LocalMember> member;
 
-    private SettingValues(Map<String, SourcedValue<String>> set, Optional<LocalMember> member) {
-        this.set = set;
+    private SettingValues(Map<String, SourcedValue<String>> variables, Optional<LocalMember> member) {
+        this.variables = variables;
         this.member = member;
     }
 
@@ -34,19 +34,19 @@ public final class SettingValues {
      *
      * @param source where the other variables are set, for people
      */
-    public SettingValues overriddenBy(Map<String, String> variables, String source) {
-        Map<String, SourcedValue<String>> all = new TreeMap<>(set);
-        variables.forEach((name, value) -> {
+    public SettingValues overriddenBy(Map<String, String> overrides, String source) {
+        Map<String, SourcedValue<String>> merged = new TreeMap<>(variables);
+        overrides.forEach((name, value) -> {
             if (name.startsWith(Setting.VARIABLE_PREFIX)) {
-                all.put(name, new SourcedValue<>(value, source));
+                merged.put(name, new SourcedValue<>(value, source));
             }
         });
-        return new SettingValues(all, member);
+        return new SettingValues(merged, member);
     }
 
     /** These settings, completed by what was found out about the local member. */
-    SettingValues with(Optional<LocalMember> found) {
-        return new SettingValues(set, found);
+    SettingValues withMember(Optional<LocalMember> discoveredMember) {
+        return new SettingValues(variables, discoveredMember);
     }
 
     Optional<LocalMember> member() {
@@ -54,16 +54,18 @@ public final class SettingValues {
     }
 
     /** Variables that begin like a setting, but are not one. */
-    List<String> unknown() {
-        Set<String> known =
+    List<String> unknownVariables() {
+        Set<String> validNames =
                 Arrays.stream(Setting.values()).map(Setting::variable).collect(Collectors.toSet());
-        return set.keySet().stream().filter(name -> !known.contains(name)).toList();
+        return variables.keySet().stream()
+                .filter(name -> !validNames.contains(name))
+                .toList();
     }
 
     /** Whether an operator has set it to a value that is not empty. */
     boolean isSet(Setting setting) {
-        return Optional.ofNullable(set.get(setting.variable()))
-                .filter(given -> !given.value().isEmpty())
+        return Optional.ofNullable(variables.get(setting.variable()))
+                .filter(value -> !value.value().isEmpty())
                 .isPresent();
     }
 
@@ -72,26 +74,26 @@ public final class SettingValues {
      * is a default: then it is malformed.
      */
     Optional<SourcedValue<String>> get(Setting setting) {
-        return Optional.ofNullable(set.get(setting.variable()))
-                .filter(given ->
-                        !given.value().isEmpty() || !setting.defaultValue().isEmpty())
-                .or(() -> member.flatMap(known -> found(setting, known)))
+        return Optional.ofNullable(variables.get(setting.variable()))
+                .filter(value ->
+                        !value.value().isEmpty() || !setting.defaultValue().isEmpty())
+                .or(() -> member.flatMap(localMember -> discoveredValue(setting, localMember)))
                 .or(() -> Optional.of(new SourcedValue<>(setting.defaultValue(), "default"))
                         .filter(value -> !value.value().isEmpty()));
     }
 
-    private Optional<SourcedValue<String>> found(Setting setting, LocalMember known) {
+    private Optional<SourcedValue<String>> discoveredValue(Setting setting, LocalMember localMember) {
         return switch (setting) {
-            case ENDPOINT -> known.endpoint().map(url -> url.map(String::valueOf));
-            case CACERT -> text(known.ca());
+            case ENDPOINT -> localMember.endpoint().map(url -> url.map(String::valueOf));
+            case CACERT -> asText(localMember.ca());
             // A key from etcd's configuration would not match a certificate that an operator has set.
-            case CERT -> isSet(Setting.KEY) ? Optional.empty() : text(known.certificate());
-            case KEY -> isSet(Setting.CERT) ? Optional.empty() : text(known.key());
+            case CERT -> isSet(Setting.KEY) ? Optional.empty() : asText(localMember.certificate());
+            case KEY -> isSet(Setting.CERT) ? Optional.empty() : asText(localMember.key());
             default -> Optional.empty();
         };
     }
 
-    private static Optional<SourcedValue<String>> text(Optional<SourcedValue<Path>> file) {
-        return file.map(found -> found.map(Path::toString));
+    private static Optional<SourcedValue<String>> asText(Optional<SourcedValue<Path>> file) {
+        return file.map(path -> path.map(Path::toString));
     }
 }

@@ -3,7 +3,7 @@ package io.etcdagent.daemon.api;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.http.Curl;
-import io.etcdagent.daemon.testing.SharedClusters;
+import io.etcdagent.daemon.testing.SharedClusterExtension;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.testkit.TestAgent;
 import io.etcdagent.testkit.TestAgents;
@@ -12,7 +12,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
 
 /** Compares the answers of a real agent about a real member with the description of the API. */
-@ExtendWith(SharedClusters.class)
+@ExtendWith(SharedClusterExtension.class)
 final class DescribedAgentIT {
 
     /** Its answer goes on until the client leaves. */

@@ -16,7 +16,7 @@ import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.etcd.MemberStatus;
-import io.etcdagent.daemon.testing.TestTime;
+import io.etcdagent.daemon.testing.FakeTime;
 import io.etcdagent.datadir.testing.StoreWriter;
 import java.io.IOException;
 import java.io.RandomAccessFile;
@@ -64,7 +64,7 @@ class BackupFilesTest {
     void setUp() {
         directory = parent.resolve("backups");
         files = new BackupFiles(
-                directory, "host1", new Retention(2, HOUR.multipliedBy(3)), new TestTime(System::nanoTime, () -> now));
+                directory, "host1", new Retention(2, HOUR.multipliedBy(3)), new FakeTime(System::nanoTime, () -> now));
         assertTrue(files.blocker(1).isEmpty());
     }
 
@@ -301,7 +301,7 @@ class BackupFilesTest {
     @Test
     void aDirectoryThatCannotBeMadeIsToldWithTheRemedy() {
         BackupFiles missingParent = new BackupFiles(
-                parent.resolve("not/there"), "host1", new Retention(1, HOUR), new TestTime(System::nanoTime));
+                parent.resolve("not/there"), "host1", new Retention(1, HOUR), new FakeTime(System::nanoTime));
 
         String blocker = missingParent.blocker(1).orElseThrow();
 

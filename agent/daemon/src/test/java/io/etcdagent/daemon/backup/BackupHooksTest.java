@@ -3,8 +3,8 @@ package io.etcdagent.daemon.backup;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import io.etcdagent.daemon.testing.TestSteps;
-import io.etcdagent.daemon.testing.TestTime;
+import io.etcdagent.daemon.testing.FakeHooks;
+import io.etcdagent.daemon.testing.FakeTime;
 import io.etcdagent.daemon.unit.Hooks.HookResult;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -24,11 +24,11 @@ class BackupHooksTest {
     private Path directory;
 
     private long nanos;
-    private final TestSteps runner = new TestSteps();
+    private final FakeHooks runner = new FakeHooks();
 
     private BackupHooks newBackupHooks() {
-        runner.ends(SUCCESS);
-        return new BackupHooks(directory, runner, new TestTime(() -> nanos));
+        runner.setResult(SUCCESS);
+        return new BackupHooks(directory, runner, new FakeTime(() -> nanos));
     }
 
     private void createExecutable(String name) throws IOException {
@@ -53,11 +53,11 @@ class BackupHooksTest {
         BackupHooks hooks = newBackupHooks();
 
         poll(hooks, 5);
-        assertEquals(List.of("restic", "to-s3"), runner.begun());
+        assertEquals(List.of("restic", "to-s3"), runner.startedHooks());
 
         hooks.scheduleAll();
         poll(hooks, 5);
-        assertEquals(List.of("restic", "to-s3", "restic", "to-s3"), runner.begun());
+        assertEquals(List.of("restic", "to-s3", "restic", "to-s3"), runner.startedHooks());
         assertEquals(Optional.empty(), hooks.lastError());
     }
 
@@ -65,15 +65,15 @@ class BackupHooksTest {
     void aBackupThatComesWhileOneRunsIsTakenAwayToo() throws IOException {
         createExecutable("restic");
         BackupHooks hooks = newBackupHooks();
-        runner.ends(Optional.empty());
+        runner.setResult(Optional.empty());
         poll(hooks, 3);
         hooks.scheduleAll();
         poll(hooks, 3);
-        assertEquals(List.of("restic"), runner.begun());
+        assertEquals(List.of("restic"), runner.startedHooks());
 
-        runner.ends(SUCCESS);
+        runner.setResult(SUCCESS);
         poll(hooks, 3);
-        assertEquals(List.of("restic", "restic"), runner.begun());
+        assertEquals(List.of("restic", "restic"), runner.startedHooks());
     }
 
     @Test
@@ -81,16 +81,16 @@ class BackupHooksTest {
         createExecutable("broken");
         createExecutable("sound");
         BackupHooks hooks = newBackupHooks();
-        runner.ends(Optional.of(new HookResult(false, "exit status 3")));
+        runner.setResult(Optional.of(new HookResult(false, "exit status 3")));
         poll(hooks, 5);
-        assertEquals(List.of("broken"), runner.begun());
+        assertEquals(List.of("broken"), runner.startedHooks());
         assertTrue(hooks.lastError().orElseThrow().contains("/broken failed"), hooks.lastError()::toString);
         assertTrue(hooks.lastError().orElseThrow().endsWith("exit status 3"), hooks.lastError()::toString);
 
-        runner.ends(SUCCESS);
+        runner.setResult(SUCCESS);
         nanos += Duration.ofMinutes(6).toNanos();
         poll(hooks, 5);
-        assertEquals(List.of("broken", "sound", "broken"), runner.begun());
+        assertEquals(List.of("broken", "sound", "broken"), runner.startedHooks());
         assertEquals(Optional.empty(), hooks.lastError());
     }
 

@@ -1,6 +1,6 @@
 package io.etcdagent.daemon.backup;
 
-import static io.etcdagent.daemon.testing.SampleCluster.id;
+import static io.etcdagent.daemon.testing.ClusterFixture.id;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 
@@ -9,8 +9,8 @@ import io.etcdagent.daemon.coordination.Keys;
 import io.etcdagent.daemon.coordination.SharedState;
 import io.etcdagent.daemon.etcd.EtcdFailover;
 import io.etcdagent.daemon.operation.RequestRefusedException;
-import io.etcdagent.daemon.testing.SampleCluster;
-import io.etcdagent.daemon.testing.TestSteps;
+import io.etcdagent.daemon.testing.ClusterFixture;
+import io.etcdagent.daemon.testing.FakeHooks;
 import io.etcdagent.daemon.time.SystemTime;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.protocol.BackupRequest;
@@ -25,14 +25,14 @@ import org.junit.jupiter.api.Test;
 
 /**
  * Tests the order of the members, of which m1 is the leader, and what is refused while a request is running. {@code
- * BackupsSimulationTest} shows that the agents keep to that order.
+ * BackupSimulationTest} shows that the agents keep to that order.
  */
 class BackupsTest {
 
     private static final OptionalInt INELIGIBLE = OptionalInt.empty();
 
     /** The places of m1, m2 and m3 after a backup that one of them made; 0 if none did. */
-    private static List<OptionalInt> ranks(SampleCluster cluster, int lastMember) {
+    private static List<OptionalInt> ranks(ClusterFixture cluster, int lastMember) {
         Optional<String> lastMemberId = Optional.of(id(lastMember).hex()).filter(hex -> lastMember > 0);
         return IntStream.rangeClosed(1, 3)
                 .mapToObj(local ->
@@ -46,7 +46,7 @@ class BackupsTest {
 
     @Test
     void followersComeBeforeTheLeaderAndTakeTurns() {
-        SampleCluster cluster = SampleCluster.of(3);
+        ClusterFixture cluster = ClusterFixture.of(3);
         assertEquals(order(2, 0, 1), ranks(cluster, 0));
         assertEquals(order(2, 1, 0), ranks(cluster, 2));
         assertEquals(order(2, 0, 1), ranks(cluster, 3));
@@ -57,16 +57,16 @@ class BackupsTest {
     void aMemberThatWasRolledBackMakesNone() {
         assertEquals(
                 List.of(OptionalInt.of(1), INELIGIBLE, OptionalInt.of(0)),
-                ranks(SampleCluster.of(3).rolledBack(2), 0));
+                ranks(ClusterFixture.of(3).rolledBack(2), 0));
     }
 
     @Test
     void neitherDoesOneThatDoesNotServe() {
-        List<SampleCluster> clusters = List.of(
-                SampleCluster.of(3).silent(2),
-                SampleCluster.of(3).readFails(2),
-                SampleCluster.of(3).learner(2));
-        for (SampleCluster cluster : clusters) {
+        List<ClusterFixture> clusters = List.of(
+                ClusterFixture.of(3).unreachable(2),
+                ClusterFixture.of(3).readFails(2),
+                ClusterFixture.of(3).learner(2));
+        for (ClusterFixture cluster : clusters) {
             assertEquals(INELIGIBLE, ranks(cluster, 0).get(1));
         }
     }
@@ -100,11 +100,11 @@ class BackupsTest {
         return new Backups(
                 new Backups.BackupConfig(Optional.empty(), directory, retention),
                 new BackupFiles(directory, "host1", retention, time),
-                new BackupHooks(directory, new TestSteps(), time),
+                new BackupHooks(directory, new FakeHooks(), time),
                 member -> {
                     throw new AssertionError("no member is asked");
                 },
-                () -> SampleCluster.of(1).cluster(),
+                () -> ClusterFixture.of(1).cluster(),
                 Optional::empty,
                 etcd,
                 cache,
@@ -115,6 +115,6 @@ class BackupsTest {
 
     @Test
     void theOnlyMemberMakesThemAll() {
-        assertEquals(OptionalInt.of(0), Backups.rank(SampleCluster.of(1).cluster(), Optional.of(id(1).hex())));
+        assertEquals(OptionalInt.of(0), Backups.rank(ClusterFixture.of(1).cluster(), Optional.of(id(1).hex())));
     }
 }

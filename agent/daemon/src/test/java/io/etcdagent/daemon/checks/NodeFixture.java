@@ -5,7 +5,7 @@ import io.etcdagent.daemon.checks.EtcdMetrics.Histogram.Bucket;
 import io.etcdagent.daemon.checks.NodeMeasurements.DiskSpace;
 import io.etcdagent.daemon.etcd.CertificateFile;
 import io.etcdagent.daemon.etcd.CertificateInfo;
-import io.etcdagent.daemon.testing.SampleCluster;
+import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.protocol.HealthReport.CheckView;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -24,7 +24,7 @@ final class NodeFixture {
 
     private static final Instant NOW = Instant.parse("2026-11-23T06:00:00Z");
 
-    private final SampleCluster cluster = SampleCluster.of(3);
+    private final ClusterFixture cluster = ClusterFixture.of(3);
     private final List<DiskSpace> disks = new ArrayList<>();
     private final List<CertificateFile> certificates = new ArrayList<>();
     private final List<EtcdMetrics> metrics = new ArrayList<>();
@@ -48,7 +48,7 @@ final class NodeFixture {
 
     /** The size of a member's backend, and how much of it is in use. */
     NodeFixture backend(int number, long size, long inUse) {
-        cluster.backend(number, size, inUse);
+        cluster.dbSize(number, size, inUse);
         return this;
     }
 

@@ -12,7 +12,7 @@ import io.etcdagent.daemon.etcd.EtcdConnection;
 import io.etcdagent.daemon.etcd.EtcdHttp;
 import io.etcdagent.daemon.etcd.TlsFiles;
 import io.etcdagent.daemon.etcd.Transaction;
-import io.etcdagent.daemon.testing.Seen;
+import io.etcdagent.daemon.testing.Observations;
 import io.etcdagent.daemon.testing.TestConnections;
 import io.etcdagent.daemon.time.SystemTime;
 import io.etcdagent.testkit.LocalCluster;
@@ -174,7 +174,7 @@ class NodeMonitorIT {
         return new NodeMonitor(
                 sources,
                 new EtcdHttp(Optional.empty(), System::nanoTime),
-                () -> Seen.by(1, Seen.voter(1, 9)),
+                () -> Observations.clusterView(1, Observations.voter(1, 9)),
                 etcdPid,
                 Map.of(),
                 NodeMonitor.INTERVAL,

@@ -5,7 +5,7 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.etcd.MemberId;
-import io.etcdagent.daemon.testing.BreakableMembers;
+import io.etcdagent.daemon.testing.DisruptibleClusterExtension;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.HealthReport.MemberHealth;
 import io.etcdagent.protocol.HealthReport.MemberVerdict;
@@ -27,7 +27,7 @@ import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.api.io.TempDir;
 
 /** On real members, with the observer next to the first one. */
-@ExtendWith(BreakableMembers.class)
+@ExtendWith(DisruptibleClusterExtension.class)
 class ClusterProbeIT {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(30);

@@ -4,8 +4,8 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 
 import io.etcdagent.daemon.cluster.ClusterView.ClusterMismatch;
 import io.etcdagent.daemon.etcd.ClusterId;
-import io.etcdagent.daemon.testing.BreakableMembers;
-import io.etcdagent.daemon.testing.Stranger;
+import io.etcdagent.daemon.testing.DisruptibleClusterExtension;
+import io.etcdagent.daemon.testing.UnrelatedCluster;
 import io.etcdagent.protocol.Verdict;
 import io.etcdagent.testkit.Await;
 import io.etcdagent.testkit.EtcdProcess;
@@ -20,7 +20,7 @@ import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.api.io.TempDir;
 
 /** On real members of two clusters: the recorded cluster is kept, whichever member answers. */
-@ExtendWith(BreakableMembers.class)
+@ExtendWith(DisruptibleClusterExtension.class)
 class ForeignClusterIT {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(30);
@@ -38,7 +38,7 @@ class ForeignClusterIT {
             String cachedMembers = readCacheFile();
             EtcdProcess local = cluster.member(0);
             local.stop();
-            try (Stranger impostor = Stranger.inPlaceOf(local, otherDirectory)) {
+            try (UnrelatedCluster impostor = UnrelatedCluster.startAtAddressOf(local, otherDirectory)) {
                 ClusterView view = Await.until(
                         "the others have a leader and the stranger answers",
                         TIMEOUT,
@@ -51,8 +51,8 @@ class ForeignClusterIT {
                 assertEquals(before.members(), view.members());
                 assertEquals(
                         List.of("etcd1 (" + before.localId().orElseThrow().hex() + ") is unreachable: member "
-                                + impostor.member().hex() + " of another cluster ("
-                                + impostor.cluster().hex() + ") responds at the local endpoint."),
+                                + impostor.memberId().hex() + " of another cluster ("
+                                + impostor.clusterId().hex() + ") responds at the local endpoint."),
                         TestObserver.report(view).cluster().reasons());
                 assertEquals(cachedMembers, readCacheFile());
             }
@@ -67,10 +67,10 @@ class ForeignClusterIT {
         }
     }
 
-    private ClusterMismatch expectedMismatch(ClusterView before, Stranger impostor) {
+    private ClusterMismatch expectedMismatch(ClusterView before, UnrelatedCluster impostor) {
         ClusterId clusterId = before.members().orElseThrow().clusterId();
         return new ClusterMismatch(
-                clusterId, impostor.member(), impostor.cluster(), stateDirectory.resolve("members.json"));
+                clusterId, impostor.memberId(), impostor.clusterId(), stateDirectory.resolve("members.json"));
     }
 
     private String readCacheFile() throws Exception {

@@ -1,7 +1,7 @@
 package io.etcdagent.daemon.cluster;
 
-import static io.etcdagent.daemon.testing.SampleCluster.id;
-import static io.etcdagent.daemon.testing.SampleCluster.member;
+import static io.etcdagent.daemon.testing.ClusterFixture.id;
+import static io.etcdagent.daemon.testing.ClusterFixture.member;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertNotEquals;
@@ -11,8 +11,8 @@ import io.etcdagent.daemon.cluster.ClusterView.OtherCluster;
 import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.etcd.TlsFailure;
-import io.etcdagent.daemon.testing.SampleCluster;
-import io.etcdagent.daemon.testing.Seen;
+import io.etcdagent.daemon.testing.ClusterFixture;
+import io.etcdagent.daemon.testing.Observations;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.Verdict;
 import java.time.Duration;
@@ -27,22 +27,22 @@ import org.junit.jupiter.params.provider.MethodSource;
 class HeadlineTest {
 
     private static final ClusterId OTHER = new ClusterId(0xbad);
-    private static final List<OtherCluster> STRAY =
-            List.of(new OtherCluster(Seen.endpoint(3), new MemberList(OTHER, List.of(member(9, "default", false)))));
+    private static final List<OtherCluster> STRAY = List.of(
+            new OtherCluster(Observations.endpoint(3), new MemberList(OTHER, List.of(member(9, "default", false)))));
 
-    static Stream<SampleCluster> lesserFindings() {
+    static Stream<ClusterFixture> lesserFindings() {
         return Stream.of(
-                SampleCluster.of(3),
-                SampleCluster.of(3).silent(2).alarm(1, "NOSPACE"),
-                SampleCluster.of(3).learner(4).runs(2, "3.5.0"),
-                SampleCluster.lost(3),
-                SampleCluster.led(3, 2).removed(1),
-                SampleCluster.led(3, 2).servedBy(id(9), OTHER));
+                ClusterFixture.of(3),
+                ClusterFixture.of(3).unreachable(2).alarm(1, "NOSPACE"),
+                ClusterFixture.of(3).learner(4).version(2, "3.5.0"),
+                ClusterFixture.withFailedLocalMember(3),
+                ClusterFixture.withLeader(3, 2).removed(1),
+                ClusterFixture.withLeader(3, 2).servedBy(id(9), OTHER));
     }
 
     @ParameterizedTest
     @MethodSource("lesserFindings")
-    void headline_splitBrain_ranksFirst(SampleCluster sample) {
+    void headline_splitBrain_ranksFirst(ClusterFixture sample) {
         ClusterView view = sample.lostWrites("Writes were lost.").cluster().withOtherClusters(STRAY);
 
         assertTrue(view.isSplit());
@@ -52,14 +52,14 @@ class HeadlineTest {
 
     @ParameterizedTest
     @MethodSource("lesserFindings")
-    void headline_lostWrites_ranksSecond(SampleCluster sample) {
+    void headline_lostWrites_ranksSecond(ClusterFixture sample) {
         assertHeadline(
                 "Writes were lost.", sample.lostWrites("Writes were lost.").cluster());
     }
 
     @ParameterizedTest
     @MethodSource("lesserFindings")
-    void headline_peerTlsFailure_ranksThird(SampleCluster sample) {
+    void headline_peerTlsFailure_ranksThird(ClusterFixture sample) {
         ClusterView view = sample.cluster();
         view = view.withNewConnections(view.observations(), Map.of(member(3, "m3", false), TlsFailure.STALE_CA));
 
@@ -69,7 +69,7 @@ class HeadlineTest {
     @Test
     void verdict_localMemberRemoved_isUnavailable() {
         HealthReport report =
-                TestObserver.report(SampleCluster.led(3, 2).removed(1).cluster());
+                TestObserver.report(ClusterFixture.withLeader(3, 2).removed(1).cluster());
 
         assertEquals(Verdict.UNAVAILABLE, report.verdict());
         assertTrue(HealthReport.isNodeWorse(report.cluster(), report.node()));
@@ -77,10 +77,10 @@ class HeadlineTest {
 
     @Test
     void report_lostQuorum_isNotStale() {
-        HealthReport report = TestObserver.report(SampleCluster.of(3)
+        HealthReport report = TestObserver.report(ClusterFixture.of(3)
                 .readFails(1)
-                .silent(2)
-                .silent(3)
+                .unreachable(2)
+                .unreachable(3)
                 .listAge(Duration.ofMinutes(5))
                 .cluster());
 
@@ -90,7 +90,7 @@ class HeadlineTest {
 
     @Test
     void tlsAdvice_mixedCas_doesNotAdviseRestart() {
-        ClusterView view = SampleCluster.of(3)
+        ClusterView view = ClusterFixture.of(3)
                 .tlsFails(1, TlsFailure.STALE_CA)
                 .tlsFails(2, TlsFailure.SERVER_UNTRUSTED)
                 .cluster();

@@ -8,7 +8,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.cluster.HealthMonitor.HealthCheckException;
 import io.etcdagent.daemon.cluster.HealthReporter.AdditionalReasons;
-import io.etcdagent.daemon.testing.TestUnit;
+import io.etcdagent.daemon.testing.FakeUnit;
 import io.etcdagent.daemon.time.SystemTime;
 import io.etcdagent.daemon.unit.BootId;
 import io.etcdagent.daemon.unit.EtcdUnit;
@@ -104,7 +104,7 @@ class HealthMonitorIT {
         Semaphore started = new Semaphore(0);
         Semaphore proceed = new Semaphore(0);
         AtomicInteger checkCount = new AtomicInteger();
-        EtcdUnit slowUnit = new TestUnit(() -> {
+        EtcdUnit slowUnit = new FakeUnit(() -> {
             int checkNumber = checkCount.incrementAndGet();
             started.release();
             assertTrue(proceed.tryAcquire(TIMEOUT.toSeconds(), TimeUnit.SECONDS));
@@ -178,7 +178,7 @@ class HealthMonitorIT {
     @Test
     void refresh_unitUnreadable_stillReportsCluster() throws Exception {
         // A fake, because only a broken systemd fails like this.
-        EtcdUnit unreadableUnit = new TestUnit(() -> {
+        EtcdUnit unreadableUnit = new FakeUnit(() -> {
             throw new UnitException("systemctl did not answer within 5 s");
         });
         try (TestObserver observer = TestObserver.member(cluster.member(0), stateDirectory);
@@ -204,7 +204,7 @@ class HealthMonitorIT {
     void refresh_internalError_throwsAndKeepsChecking() throws Exception {
         AtomicBoolean broken = new AtomicBoolean(true);
         // A fake, because a defect that we knew how to provoke would be fixed.
-        EtcdUnit failingUnit = new TestUnit(() -> {
+        EtcdUnit failingUnit = new FakeUnit(() -> {
             if (broken.get()) {
                 throw new IllegalStateException("a defect");
             }
@@ -297,7 +297,7 @@ class HealthMonitorIT {
 
     /** @param queryCount counts how often the unit is asked for its state */
     private static EtcdUnit unit(AtomicInteger queryCount) {
-        return new TestUnit(() -> {
+        return new FakeUnit(() -> {
             queryCount.incrementAndGet();
             return unitState(cluster.member(0));
         });

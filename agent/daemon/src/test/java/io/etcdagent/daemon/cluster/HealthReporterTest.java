@@ -1,6 +1,6 @@
 package io.etcdagent.daemon.cluster;
 
-import static io.etcdagent.daemon.testing.SampleCluster.id;
+import static io.etcdagent.daemon.testing.ClusterFixture.id;
 import static io.etcdagent.protocol.Verdict.DEGRADED;
 import static io.etcdagent.protocol.Verdict.HEALTHY;
 import static io.etcdagent.protocol.Verdict.UNAVAILABLE;
@@ -11,7 +11,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import io.etcdagent.daemon.cluster.HealthReporter.AdditionalReasons;
 import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.etcd.MemberId;
-import io.etcdagent.daemon.testing.SampleCluster;
+import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.daemon.unit.ManualCommands;
 import io.etcdagent.daemon.unit.UnitState;
 import io.etcdagent.daemon.unit.UnitState.ActiveState;
@@ -43,31 +43,32 @@ class HealthReporterTest {
     private final HealthReporter reporter = new HealthReporter(NODE, Duration.ofSeconds(30));
 
     /** The expected verdicts on cluster and node, and one of the reasons. */
-    record Case(SampleCluster sample, Verdict cluster, Verdict node, String reason) {
+    record Case(ClusterFixture sample, Verdict cluster, Verdict node, String reason) {
         @Override
         public String toString() {
             return reason;
         }
     }
 
-    private static SampleCluster threeMembers() {
-        return SampleCluster.of(3);
+    private static ClusterFixture threeMembers() {
+        return ClusterFixture.of(3);
     }
 
-    private static Case degraded(SampleCluster sample, String reason) {
+    private static Case degraded(ClusterFixture sample, String reason) {
         return new Case(sample, DEGRADED, HEALTHY, reason);
     }
 
     static Stream<Case> cases() {
-        SampleCluster lostWrites = threeMembers().lostWrites("The cluster has lost writes.");
-        SampleCluster twoLeaders = threeMembers().namesLeader(2, MemberId.NONE).namesLeader(3, id(3));
-        SampleCluster learnerServes = SampleCluster.of(1).readFails(1).learner(2);
+        ClusterFixture lostWrites = threeMembers().lostWrites("The cluster has lost writes.");
+        ClusterFixture twoLeaders =
+                threeMembers().reportsLeader(2, MemberId.NONE).reportsLeader(3, id(3));
+        ClusterFixture learnerServes = ClusterFixture.of(1).readFails(1).learner(2);
         return Stream.of(
-                degraded(threeMembers().silent(2), M2 + " is unreachable: refused."),
+                degraded(threeMembers().unreachable(2), M2 + " is unreachable: refused."),
                 degraded(threeMembers().readFails(2), M2 + " fails linearizable reads: timed out."),
                 degraded(threeMembers().rolledBack(2), M2 + " was rolled back."),
-                degraded(threeMembers().rolledBack(2).silent(2), M2 + " was rolled back."),
-                degraded(threeMembers().rolledBack(2).silent(2), M2 + " is unreachable: refused."),
+                degraded(threeMembers().rolledBack(2).unreachable(2), M2 + " was rolled back."),
+                degraded(threeMembers().rolledBack(2).unreachable(2), M2 + " is unreachable: refused."),
                 degraded(threeMembers().rolledBack(2), "etcd-agentctl recover"),
                 new Case(threeMembers().rolledBack(1), DEGRADED, UNAVAILABLE, M1 + " was rolled back"),
                 // Nobody knows which member has the last copy of those writes. This node still serves.
@@ -75,36 +76,36 @@ class HealthReporterTest {
                 new Case(lostWrites, DEGRADED, DEGRADED, "The cluster has lost writes."),
                 // One voter that serves reads proves a quorum, whatever this node can reach and its members have
                 // forgotten.
-                degraded(threeMembers().silent(2).silent(3), M2 + " is unreachable: refused."),
+                degraded(threeMembers().unreachable(2).unreachable(3), M2 + " is unreachable: refused."),
                 new Case(
-                        threeMembers().rolledBack(2).silent(1).silent(3),
+                        threeMembers().rolledBack(2).unreachable(1).unreachable(3),
                         DEGRADED,
                         UNAVAILABLE,
                         M1 + " is unreachable"),
                 new Case(
-                        threeMembers().readFails(1).silent(2).silent(3),
+                        threeMembers().readFails(1).unreachable(2).unreachable(3),
                         UNAVAILABLE,
                         UNAVAILABLE,
                         "None of the 3 voters serves linearizable reads"),
                 new Case(learnerServes, UNAVAILABLE, UNAVAILABLE, "None of the 1 voters"),
                 degraded(threeMembers().alarm(2, "NOSPACE"), "Alarm NOSPACE at " + M2 + "; see: etcd-agentctl alarms."),
                 degraded(
-                        threeMembers().alarmsUnread(),
+                        threeMembers().alarmsUnavailable(),
                         "The alarms could not be read: no healthy member could be asked."),
                 degraded(
-                        threeMembers().alarmsUnread().complains(2, "alarm:NOSPACE"),
+                        threeMembers().alarmsUnavailable().reportsError(2, "alarm:NOSPACE"),
                         M2 + " reports errors: alarm:NOSPACE"),
                 degraded(
-                        SampleCluster.of(2).unstarted(3, false),
+                        ClusterFixture.of(2).unstarted(3, false),
                         "(unstarted) (8000000000000003) was added but has not joined yet."),
-                degraded(SampleCluster.of(2).learner(3), M3 + " is a learner: it is still joining, and has no vote."),
+                degraded(ClusterFixture.of(2).learner(3), M3 + " is a learner: it is still joining, and has no vote."),
                 degraded(
-                        threeMembers().runs(3, "3.5.9"),
+                        threeMembers().version(3, "3.5.9"),
                         "The members run different versions of etcd: 3.4.23 at " + M1 + ", " + M2 + "; 3.5.9 at " + M3
                                 + "."),
                 degraded(threeMembers().inCluster(3, OTHER_CLUSTER), M3 + " belongs to another cluster (bad)."),
                 degraded(
-                        threeMembers().answeredBy(3, id(1)),
+                        threeMembers().reportsMemberId(3, id(1)),
                         M3 + " is unreachable: member 8000000000000001 responds at its URL."),
                 degraded(twoLeaders, "No leader is known to " + M2 + "."),
                 degraded(
@@ -116,13 +117,13 @@ class HealthReporterTest {
                         DEGRADED,
                         DEGRADED,
                         "The member list is not confirmed by a quorum; it is 90 s old."),
-                new Case(threeMembers().silent(1), DEGRADED, UNAVAILABLE, M1 + " is unreachable: refused."));
+                new Case(threeMembers().unreachable(1), DEGRADED, UNAVAILABLE, M1 + " is unreachable: refused."));
     }
 
     @ParameterizedTest
     @MethodSource("cases")
     void report_problem_givesVerdictsAndReason(Case testCase) {
-        HealthReport report = reporter.report(testCase.sample().seen(), RECENT, AdditionalReasons.NONE);
+        HealthReport report = reporter.report(testCase.sample().observation(), RECENT, AdditionalReasons.NONE);
         assertEquals(testCase.cluster(), report.cluster().verdict());
         assertEquals(testCase.node(), report.node().verdict(), report.node()::toString);
         assertEquals(
@@ -136,13 +137,13 @@ class HealthReporterTest {
 
     @Test
     void report_healthyCluster_hasNoReasons() {
-        HealthReport report = reporter.report(threeMembers().seen(), RECENT, AdditionalReasons.NONE);
+        HealthReport report = reporter.report(threeMembers().observation(), RECENT, AdditionalReasons.NONE);
         assertEquals(HEALTHY, report.cluster().verdict());
         assertEquals(List.of(), report.cluster().reasons());
         assertEquals(HEALTHY, report.node().verdict());
         assertEquals(List.of(), report.node().reasons());
         assertEquals("m1", report.node().memberName());
-        assertEquals(SampleCluster.CLUSTER.hex(), report.cluster().id());
+        assertEquals(ClusterFixture.CLUSTER_ID.hex(), report.cluster().id());
         assertEquals(
                 List.of(true, false, false),
                 report.members().stream().map(MemberHealth::leader).toList());
@@ -150,9 +151,9 @@ class HealthReporterTest {
 
     @Test
     void report_givesVerdictPerMember() {
-        SampleCluster sample = SampleCluster.of(4)
+        ClusterFixture sample = ClusterFixture.of(4)
                 .readFails(2)
-                .silent(3)
+                .unreachable(3)
                 .rolledBack(4)
                 .unstarted(5, false)
                 .learner(6);
@@ -166,11 +167,11 @@ class HealthReporterTest {
                         MemberVerdict.HEALTHY),
                 verdicts(sample));
         assertEquals(
-                List.of(MemberVerdict.UNHEALTHY), verdicts(SampleCluster.of(1).lostWrites("All is lost.")));
+                List.of(MemberVerdict.UNHEALTHY), verdicts(ClusterFixture.of(1).lostWrites("All is lost.")));
     }
 
-    private List<MemberVerdict> verdicts(SampleCluster sample) {
-        return reporter.report(sample.seen(), RECENT, AdditionalReasons.NONE).members().stream()
+    private List<MemberVerdict> verdicts(ClusterFixture sample) {
+        return reporter.report(sample.observation(), RECENT, AdditionalReasons.NONE).members().stream()
                 .map(MemberHealth::verdict)
                 .toList();
     }
@@ -188,7 +189,7 @@ class HealthReporterTest {
 
     @Test
     void report_oldObservation_isStale() {
-        HealthObservation observation = threeMembers().seen();
+        HealthObservation observation = threeMembers().observation();
         assertFalse(reporter.report(observation, Duration.ofSeconds(30), AdditionalReasons.NONE)
                 .node()
                 .stale());
@@ -198,7 +199,7 @@ class HealthReporterTest {
         assertEquals(DEGRADED, staleReport.node().verdict());
 
         HealthObservation withOldList =
-                threeMembers().listAge(Duration.ofSeconds(90)).seen();
+                threeMembers().listAge(Duration.ofSeconds(90)).observation();
         assertFalse(
                 reporter.report(withOldList, RECENT, AdditionalReasons.NONE)
                         .node()
@@ -226,8 +227,8 @@ class HealthReporterTest {
                 threeMembers().removed(1));
     }
 
-    private void assertNode(Verdict verdict, String reason, SampleCluster sample) {
-        HealthReport report = reporter.report(sample.seen(), RECENT, AdditionalReasons.NONE);
+    private void assertNode(Verdict verdict, String reason, ClusterFixture sample) {
+        HealthReport report = reporter.report(sample.observation(), RECENT, AdditionalReasons.NONE);
         assertEquals(HEALTHY, report.cluster().verdict(), report.cluster()::toString);
         assertEquals(verdict, report.node().verdict());
         assertEquals(1, report.node().reasons().size(), report.node()::toString);
@@ -238,15 +239,15 @@ class HealthReporterTest {
     void report_additionalReasons_degradeButNeverImproveVerdicts() {
         AdditionalReasons additional =
                 new AdditionalReasons(Optional.of("m2 is kept down."), List.of("The disk is full."));
-        HealthReport degraded = reporter.report(threeMembers().seen(), RECENT, additional);
+        HealthReport degraded = reporter.report(threeMembers().observation(), RECENT, additional);
         assertEquals(DEGRADED, degraded.cluster().verdict());
         assertEquals(List.of("m2 is kept down."), degraded.cluster().reasons());
         assertEquals(DEGRADED, degraded.node().verdict());
         assertEquals(List.of("The disk is full."), degraded.node().reasons());
 
         HealthObservation unknown = HealthObservation.unknown(Instant.EPOCH, 0, "it has not looked");
-        for (HealthObservation observation :
-                List.of(threeMembers().readFails(1).silent(2).silent(3).seen(), unknown)) {
+        for (HealthObservation observation : List.of(
+                threeMembers().readFails(1).unreachable(2).unreachable(3).observation(), unknown)) {
             HealthReport unavailable = reporter.report(observation, RECENT, additional);
             assertEquals(UNAVAILABLE, unavailable.cluster().verdict());
             assertTrue(unavailable.cluster().reasons().contains("m2 is kept down."), unavailable.cluster()::toString);
@@ -257,9 +258,9 @@ class HealthReporterTest {
 
     @Test
     void report_clusterMismatch_makesNodeUnavailable() {
-        HealthReport report =
-                reporter.report(threeMembers().servedBy(id(9), OTHER_CLUSTER).seen(), RECENT, AdditionalReasons.NONE);
-        String clusterId = SampleCluster.CLUSTER.hex();
+        HealthReport report = reporter.report(
+                threeMembers().servedBy(id(9), OTHER_CLUSTER).observation(), RECENT, AdditionalReasons.NONE);
+        String clusterId = ClusterFixture.CLUSTER_ID.hex();
         assertEquals(UNAVAILABLE, report.node().verdict());
         assertEquals(DEGRADED, report.cluster().verdict());
         assertEquals(id(1).hex(), report.node().memberId());
@@ -270,7 +271,7 @@ class HealthReporterTest {
     @Test
     void report_externalChange_doesNotAffectVerdicts() {
         ExternalChange change = new ExternalChange(ExternalChangeKind.RESTARTED, "now", "by hand");
-        HealthObservation healthy = threeMembers().seen();
+        HealthObservation healthy = threeMembers().observation();
         HealthReport report = reporter.report(
                 new HealthObservation(
                         healthy.cluster(),

@@ -8,7 +8,7 @@ import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.etcd.TlsFailure;
 import io.etcdagent.daemon.etcd.TlsFiles;
-import io.etcdagent.daemon.testing.SharedClusters;
+import io.etcdagent.daemon.testing.SharedClusterExtension;
 import io.etcdagent.daemon.testing.TestConnections;
 import io.etcdagent.daemon.time.SystemTime;
 import io.etcdagent.testkit.Await;
@@ -28,7 +28,7 @@ import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Classifies members that return no status, with real sockets. */
-@ExtendWith(SharedClusters.class)
+@ExtendWith(SharedClusterExtension.class)
 class LivenessIT {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(30);

@@ -6,7 +6,7 @@ import io.etcdagent.daemon.cluster.ClusterProbe.ProbeResponse;
 import io.etcdagent.daemon.cluster.ClusterProbe.ProbeTarget;
 import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.etcd.MemberId;
-import io.etcdagent.daemon.testing.SharedClusters;
+import io.etcdagent.daemon.testing.SharedClusterExtension;
 import io.etcdagent.daemon.time.Deadline;
 import io.etcdagent.testkit.Await;
 import io.etcdagent.testkit.LocalCluster;
@@ -23,7 +23,7 @@ import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.api.io.TempDir;
 
 /** What the second member answers, or another one in its place. */
-@ExtendWith(SharedClusters.class)
+@ExtendWith(SharedClusterExtension.class)
 class MemberAnswersIT {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(30);

@@ -8,7 +8,7 @@ import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.MemberList;
-import io.etcdagent.daemon.testing.TestTime;
+import io.etcdagent.daemon.testing.FakeTime;
 import java.io.IOException;
 import java.net.URI;
 import java.nio.file.Files;
@@ -148,7 +148,7 @@ class MemberCacheTest {
 
     @Test
     void updateList_missingDirectory_keepsListInMemory() {
-        MemberCache cache = new MemberCache(directory.resolve("gone"), new TestTime(() -> nanos, () -> NOON));
+        MemberCache cache = new MemberCache(directory.resolve("gone"), new FakeTime(() -> nanos, () -> NOON));
 
         cache.updateList(LIST);
 
@@ -156,7 +156,7 @@ class MemberCacheTest {
     }
 
     private MemberCache open(Instant now) {
-        return new MemberCache(directory, new TestTime(() -> nanos, () -> now));
+        return new MemberCache(directory, new FakeTime(() -> nanos, () -> now));
     }
 
     private Path file() {

@@ -10,9 +10,9 @@ import io.etcdagent.daemon.etcd.EtcdConnection;
 import io.etcdagent.daemon.etcd.EtcdConnections;
 import io.etcdagent.daemon.etcd.EtcdException;
 import io.etcdagent.daemon.etcd.MemberList;
-import io.etcdagent.daemon.testing.SampleCluster;
-import io.etcdagent.daemon.testing.Seen;
-import io.etcdagent.daemon.testing.TestTime;
+import io.etcdagent.daemon.testing.ClusterFixture;
+import io.etcdagent.daemon.testing.FakeTime;
+import io.etcdagent.daemon.testing.Observations;
 import java.lang.reflect.Proxy;
 import java.net.URI;
 import java.time.Duration;
@@ -27,14 +27,14 @@ import org.junit.jupiter.api.Test;
 class OtherClustersTest {
 
     private static final URI M2_URL =
-            SampleCluster.member(2, "m2", false).clientUrls().get(0);
+            ClusterFixture.member(2, "m2", false).clientUrls().get(0);
 
     /** The clusters to which the node was moved. */
     private final List<MemberList> joined = new ArrayList<>();
 
     /** @param name the name of the other cluster's member at m2 */
     private OtherClusters withOtherClusterAtM2(String name) {
-        MemberList other = new MemberList(new ClusterId(0x1f), List.of(SampleCluster.member(2, name, false)));
+        MemberList other = new MemberList(new ClusterId(0x1f), List.of(ClusterFixture.member(2, name, false)));
         EtcdConnections connections = new EtcdConnections() {
             @Override
             public EtcdConnection get(URI endpoint) {
@@ -52,10 +52,15 @@ class OtherClustersTest {
             @Override
             public void close() {}
         };
-        SampleCluster sample =
-                SampleCluster.of(3).readFails(1).silent(2).silent(3).listAge(Duration.ofMinutes(1));
+        ClusterFixture sample =
+                ClusterFixture.of(3).readFails(1).unreachable(2).unreachable(3).listAge(Duration.ofMinutes(1));
         return new OtherClusters(
-                connections, List.of(), sample::cluster, joined::add, sample::seen, new TestTime(System::nanoTime));
+                connections,
+                List.of(),
+                sample::cluster,
+                joined::add,
+                sample::observation,
+                new FakeTime(System::nanoTime));
     }
 
     @Test
@@ -79,9 +84,9 @@ class OtherClustersTest {
 
     @Test
     void annotate_forkWithSameClusterId_detectsSplit() {
-        SampleCluster sample = SampleCluster.of(3).listAge(Duration.ofSeconds(1));
+        ClusterFixture sample = ClusterFixture.of(3).listAge(Duration.ofSeconds(1));
         MemberList fullList = sample.cluster().members().orElseThrow();
-        MemberList fork = new MemberList(SampleCluster.CLUSTER, List.of(SampleCluster.member(2, "m2", false)));
+        MemberList fork = new MemberList(ClusterFixture.CLUSTER_ID, List.of(ClusterFixture.member(2, "m2", false)));
 
         ClusterView view = withMemberLists(sample, url -> url.equals(M2_URL) ? fork : fullList)
                 .annotate(sample.cluster());
@@ -92,8 +97,8 @@ class OtherClustersTest {
 
     @Test
     void annotate_concurrentMembershipChange_detectsNoSplit() {
-        SampleCluster sample = SampleCluster.of(3).listAge(Duration.ofSeconds(1));
-        MemberList changed = SampleCluster.of(3).learner(4).cluster().members().orElseThrow();
+        ClusterFixture sample = ClusterFixture.of(3).listAge(Duration.ofSeconds(1));
+        MemberList changed = ClusterFixture.of(3).learner(4).cluster().members().orElseThrow();
 
         assertFalse(withMemberLists(sample, url -> changed)
                 .annotate(sample.cluster())
@@ -102,10 +107,11 @@ class OtherClustersTest {
 
     @Test
     void annotate_localFork_findsDroppedMembers() {
-        SampleCluster sample = SampleCluster.of(3);
+        ClusterFixture sample = ClusterFixture.of(3);
         MemberList fullList = sample.cluster().members().orElseThrow();
-        MemberList fork = SampleCluster.of(1).cluster().members().orElseThrow();
-        OtherClusters otherClusters = withMemberLists(sample, url -> url.equals(Seen.endpoint(1)) ? fork : fullList);
+        MemberList fork = ClusterFixture.of(1).cluster().members().orElseThrow();
+        OtherClusters otherClusters =
+                withMemberLists(sample, url -> url.equals(Observations.endpoint(1)) ? fork : fullList);
         otherClusters.scan();
 
         sample.removed(2).removed(3);
@@ -116,8 +122,8 @@ class OtherClustersTest {
 
     @Test
     void scan_unrelatedClusterOnRemovedHost_isIgnored() {
-        SampleCluster sample = SampleCluster.of(3);
-        MemberList unrelated = new MemberList(new ClusterId(0x1f), List.of(SampleCluster.member(9, "x", false)));
+        ClusterFixture sample = ClusterFixture.of(3);
+        MemberList unrelated = new MemberList(new ClusterId(0x1f), List.of(ClusterFixture.member(9, "x", false)));
         OtherClusters otherClusters = withMemberLists(sample, url -> unrelated);
         otherClusters.scan();
 
@@ -128,15 +134,15 @@ class OtherClustersTest {
 
     @Test
     void annotate_strayClusterAtMemberUrl_detectsSplit() {
-        SampleCluster sample = SampleCluster.of(3).silent(2, Liveness.ALIVE);
-        MemberList stray = new MemberList(new ClusterId(0x1f), List.of(SampleCluster.member(9, "default", false)));
+        ClusterFixture sample = ClusterFixture.of(3).unreachable(2, Liveness.ALIVE);
+        MemberList stray = new MemberList(new ClusterId(0x1f), List.of(ClusterFixture.member(9, "default", false)));
 
         assertTrue(
                 withMemberLists(sample, url -> stray).annotate(sample.cluster()).isSplit());
     }
 
     /** Every endpoint has a quorum, and returns the given list. */
-    private OtherClusters withMemberLists(SampleCluster sample, Function<URI, MemberList> lists) {
+    private OtherClusters withMemberLists(ClusterFixture sample, Function<URI, MemberList> lists) {
         EtcdConnections connections = new EtcdConnections() {
             @Override
             public EtcdConnection get(URI endpoint) {
@@ -152,6 +158,11 @@ class OtherClustersTest {
             public void close() {}
         };
         return new OtherClusters(
-                connections, List.of(), sample::cluster, joined::add, sample::seen, new TestTime(System::nanoTime));
+                connections,
+                List.of(),
+                sample::cluster,
+                joined::add,
+                sample::observation,
+                new FakeTime(System::nanoTime));
     }
 }

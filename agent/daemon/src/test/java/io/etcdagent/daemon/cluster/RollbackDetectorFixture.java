@@ -7,9 +7,9 @@ import io.etcdagent.daemon.cluster.RollbackDetector.RaftStart;
 import io.etcdagent.daemon.etcd.EtcdConnection;
 import io.etcdagent.daemon.etcd.EtcdFailover;
 import io.etcdagent.daemon.etcd.MemberId;
+import io.etcdagent.daemon.testing.FakeTime;
+import io.etcdagent.daemon.testing.FakeUnit;
 import io.etcdagent.daemon.testing.TestConnections;
-import io.etcdagent.daemon.testing.TestTime;
-import io.etcdagent.daemon.testing.TestUnit;
 import io.etcdagent.daemon.unit.UnitState;
 import io.etcdagent.protocol.json.MalformedMessageException;
 import io.etcdagent.protocol.json.Messages;
@@ -59,12 +59,12 @@ final class RollbackDetectorFixture implements AutoCloseable {
         file = directory.resolve("high-water.json");
         detector = new RollbackDetector(
                 directory,
-                new TestUnit(this::unitState, invocationId -> log()),
+                new FakeUnit(this::unitState, invocationId -> log()),
                 candidate -> !candidate.name().equals(member.name()),
                 connections,
                 KEY_PREFIX,
                 "host of " + member.name(),
-                new TestTime(() -> System.nanoTime() + clockOffset.toNanos()));
+                new FakeTime(() -> System.nanoTime() + clockOffset.toNanos()));
     }
 
     /** Next to a member, but configured with the endpoint of another one. Its etcd may log nothing about its start. */

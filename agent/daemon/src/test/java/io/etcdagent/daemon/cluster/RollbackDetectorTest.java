@@ -10,10 +10,10 @@ import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.etcd.EtcdFailover;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.MemberList;
-import io.etcdagent.daemon.testing.Seen;
+import io.etcdagent.daemon.testing.FakeTime;
+import io.etcdagent.daemon.testing.FakeUnit;
+import io.etcdagent.daemon.testing.Observations;
 import io.etcdagent.daemon.testing.TestConnections;
-import io.etcdagent.daemon.testing.TestTime;
-import io.etcdagent.daemon.testing.TestUnit;
 import io.etcdagent.daemon.unit.UnitState;
 import io.etcdagent.daemon.unit.UnitState.ActiveState;
 import io.etcdagent.testkit.LogCapture;
@@ -39,7 +39,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 class RollbackDetectorTest {
 
     private static final Instant START_TIME = Instant.parse("2026-11-27T03:00:00Z");
-    private static final MemberId LOCAL_ID = Seen.id(1);
+    private static final MemberId LOCAL_ID = Observations.id(1);
 
     @TempDir
     Path directory;
@@ -61,7 +61,7 @@ class RollbackDetectorTest {
         advanceTo(detector, "A", 100);
         logStartup("B", lastTerm, lastIndex);
 
-        evaluate(detector, "B", Seen.silent(1));
+        evaluate(detector, "B", Observations.unreachable(1));
 
         DataLoss losses = detector.losses();
         assertEquals(rolledBack ? Set.of(LOCAL_ID) : Set.of(), losses.members().keySet());
@@ -92,8 +92,8 @@ class RollbackDetectorTest {
         RollbackDetector detector = open();
         logStartup("A", 7, 10);
         logStartup("B", 7, 10);
-        evaluate(detector, "A", Seen.voter(1, 100));
-        evaluate(detector, "B", Seen.silent(1));
+        evaluate(detector, "A", Observations.voter(1, 100));
+        evaluate(detector, "B", Observations.unreachable(1));
 
         assertEquals(DataLoss.NONE, detector.losses());
         assertEquals(Map.of(), detector.marks());
@@ -105,7 +105,7 @@ class RollbackDetectorTest {
         RollbackDetector detector = open();
         logStartup("A", 7, 10);
         for (int i = 0; i < 3; i++) {
-            evaluate(detector, "A", Seen.cutOff(1, 100), Seen.voter(2, 100));
+            evaluate(detector, "A", Observations.partitioned(1, 100), Observations.voter(2, 100));
         }
 
         assertEquals(Map.of(), detector.marks());
@@ -119,7 +119,7 @@ class RollbackDetectorTest {
         advanceTo(detector, "B", 200);
         assertEquals(Set.of(LOCAL_ID), detector.losses().members().keySet(), "it has caught up");
 
-        ClusterView withoutMember = Seen.by(2, Seen.voter(2, 300), Seen.voter(3, 300));
+        ClusterView withoutMember = Observations.clusterView(2, Observations.voter(2, 300), Observations.voter(3, 300));
         evaluate(
                 detector,
                 "B",
@@ -135,12 +135,12 @@ class RollbackDetectorTest {
     void evaluate_replacedMember_resetsMark() {
         RollbackDetector detector = open();
         advanceTo(detector, "A", 100);
-        logs.put("B", startupLine(Seen.id(2), 7, 50));
-        evaluate(detector, "B", Seen.by(2, Seen.voter(2, 200)));
-        evaluate(detector, "B", Seen.by(2, Seen.voter(2, 200)));
+        logs.put("B", startupLine(Observations.id(2), 7, 50));
+        evaluate(detector, "B", Observations.clusterView(2, Observations.voter(2, 200)));
+        evaluate(detector, "B", Observations.clusterView(2, Observations.voter(2, 200)));
 
         assertEquals(DataLoss.NONE, detector.losses());
-        assertEquals(Set.of(Seen.id(2)), detector.marks().keySet());
+        assertEquals(Set.of(Observations.id(2)), detector.marks().keySet());
     }
 
     /** As after a backup was restored: what was seen of the old cluster means nothing in the new one. */
@@ -149,7 +149,7 @@ class RollbackDetectorTest {
         RollbackDetector detector = open();
         advanceTo(detector, "A", 100);
         logStartup("B", 7, 50);
-        ClusterView before = Seen.by(1, Seen.voter(1, 100));
+        ClusterView before = Observations.clusterView(1, Observations.voter(1, 100));
         evaluate(detector, "B", withClusterAndAge(before, new ClusterId(7), Duration.ZERO));
 
         assertEquals(DataLoss.NONE, detector.losses());
@@ -176,7 +176,7 @@ class RollbackDetectorTest {
         RollbackDetector detector = open();
 
         for (int i = 0; i < 5; i++) {
-            evaluate(detector, ActiveState.FAILED, "A", Seen.by(1, Seen.silent(1)));
+            evaluate(detector, ActiveState.FAILED, "A", Observations.clusterView(1, Observations.unreachable(1)));
         }
 
         assertEquals(2, logReadCount);
@@ -235,8 +235,8 @@ class RollbackDetectorTest {
     /** The member has certainly reached this index in that run. */
     private void advanceTo(RollbackDetector detector, String invocationId, long index) {
         logs.putIfAbsent(invocationId, startupLine(LOCAL_ID, 0, 0));
-        evaluate(detector, invocationId, Seen.voter(1, index));
-        evaluate(detector, invocationId, Seen.voter(1, index));
+        evaluate(detector, invocationId, Observations.voter(1, index));
+        evaluate(detector, invocationId, Observations.voter(1, index));
     }
 
     private void logStartup(String invocationId, long lastTerm, long lastIndex) {
@@ -244,7 +244,7 @@ class RollbackDetectorTest {
     }
 
     private void evaluate(RollbackDetector detector, String invocationId, MemberObservation... observations) {
-        evaluate(detector, invocationId, Seen.by(1, observations));
+        evaluate(detector, invocationId, Observations.clusterView(1, observations));
     }
 
     private void evaluate(RollbackDetector detector, String invocationId, ClusterView cluster) {
@@ -274,7 +274,7 @@ class RollbackDetectorTest {
     private RollbackDetector open() {
         return new RollbackDetector(
                 directory,
-                new TestUnit(
+                new FakeUnit(
                         () -> {
                             throw new AssertionError("the check tells the state");
                         },
@@ -286,7 +286,7 @@ class RollbackDetectorTest {
                 connections,
                 "/test/high-water/",
                 "host1",
-                new TestTime(System::nanoTime, () -> START_TIME));
+                new FakeTime(System::nanoTime, () -> START_TIME));
     }
 
     private Path file() {

@@ -9,7 +9,7 @@ import io.etcdagent.daemon.cluster.ClusterView.DataLoss;
 import io.etcdagent.daemon.cluster.RollbackDetector.Mark;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.Transaction;
-import io.etcdagent.daemon.testing.BreakableMembers;
+import io.etcdagent.daemon.testing.DisruptibleClusterExtension;
 import io.etcdagent.daemon.testing.TestConnections;
 import io.etcdagent.testkit.Await;
 import io.etcdagent.testkit.DataDirectorySnapshot;
@@ -32,7 +32,7 @@ import org.junit.jupiter.api.io.TempDir;
 
 /** On the members of a real cluster. */
 @Timeout(value = 20, unit = TimeUnit.MINUTES)
-@ExtendWith(BreakableMembers.class)
+@ExtendWith(DisruptibleClusterExtension.class)
 class RollbackOnEtcdIT {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(60);

@@ -5,7 +5,7 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.cluster.UnitHistory.LastOperation;
-import io.etcdagent.daemon.testing.TestTime;
+import io.etcdagent.daemon.testing.FakeTime;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.daemon.unit.ManualCommands;
 import io.etcdagent.daemon.unit.UnitState;
@@ -35,7 +35,7 @@ class UnitHistoryTest {
     private String bootId = "boot 1";
     private Optional<LastOperation> lastOperation = Optional.empty();
 
-    private final Time time = new TestTime(() -> 0, () -> now);
+    private final Time time = new FakeTime(() -> 0, () -> now);
 
     @Test
     void update_firstObservation_reportsNothing() {

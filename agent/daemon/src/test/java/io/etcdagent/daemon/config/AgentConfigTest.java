@@ -35,60 +35,60 @@ import org.junit.jupiter.params.provider.MethodSource;
 
 class AgentConfigTest {
 
-    private static final EtcdDiscovery.DiscoveryResult FOUND =
-            FoundMember.at("http://127.0.0.1:2379", Optional.empty(), Optional.empty());
+    private static final EtcdDiscovery.DiscoveryResult DISCOVERED =
+            DiscoveryFixture.runningMember("http://127.0.0.1:2379", Optional.empty(), Optional.empty());
 
-    private record Malformed(Setting setting, List<String> values) {}
+    private record InvalidValues(Setting setting, List<String> values) {}
 
-    private static Malformed malformed(Setting setting, String... values) {
-        return new Malformed(setting, List.of(values));
+    private static InvalidValues invalid(Setting setting, String... values) {
+        return new InvalidValues(setting, List.of(values));
     }
 
-    private static Stream<Malformed> malformedValues() {
+    private static Stream<InvalidValues> invalidValues() {
         return Stream.of(
-                malformed(Setting.SOCKET, "agent.sock", ""),
-                malformed(Setting.STATE_DIR, "var/lib"),
-                malformed(Setting.PREFIX, "etcd-agent", "/etcd-agent/", "/"),
-                malformed(Setting.ENDPOINT, "10.0.0.1:2379", "ftp://10.0.0.1:2379", "http://10.0.0.1"),
-                malformed(Setting.ENDPOINT, "http://:2379", "http://10.0.0.1:2379,http://10.0.0.2:2379"),
-                malformed(Setting.ENDPOINT, "http://10.0 0.1:2379", "http://10.0.0.1:2379,10.0.0.2:2379"),
-                malformed(Setting.CACERT, "ca.pem"),
-                malformed(Setting.CERT, "cert.pem"),
-                malformed(Setting.KEY, "key.pem"),
-                malformed(Setting.ETCD_PASSWORD_FILE, "password"),
-                malformed(Setting.UNIT, "etcd", "etc*.service"),
-                malformed(Setting.BETWEEN_TIMEOUT, "0"),
-                malformed(Setting.HEALTH_INTERVAL, "0", "5s", "1.5"),
-                malformed(Setting.VERIFY_TIMEOUT, "86401", "-1"),
-                malformed(Setting.BACKUP_EVERY, "6", "0h", "30s"),
-                malformed(Setting.BACKUP_DIR, "backups"),
-                malformed(Setting.BACKUP_KEEP, "4", "0,2d", "2d,4"),
-                malformed(Setting.LISTEN, "2390", ":2390", "10.0.0.1", "10.0.0.1:0", "10.0.0.1:65536"),
-                malformed(Setting.LISTEN, "10.0.0.256:2390", "010.0.0.1:2390", "::1:2390", "[10.0.0.1]:2390"),
-                malformed(Setting.LISTEN, "localhost:2390", "https://10.0.0.1:2390"),
-                malformed(Setting.LISTEN_CERT, "cert.pem"),
-                malformed(Setting.LISTEN_KEY, "key.pem"),
-                malformed(Setting.LISTEN_CACERT, "ca.pem"),
-                malformed(Setting.REMOTE_OBSERVE, "monitor", "CN:monitor", "cn:", "cn:a,,cn:b"),
-                malformed(Setting.REMOTE_INSPECT, "dns:*.example", "ip:10.0.0.0/8", "email:ops"),
-                malformed(Setting.REMOTE_OPERATE, "uri:controller", "o:acme"),
-                malformed(Setting.METRICS_LISTEN, "0.0.0.0:2391", "[::]:2391", "10.0.0.1:2391", "127.0.0.256:2391"),
-                malformed(Setting.METRICS_LISTEN, "127.0.0.1.example.org:2391", "127.0.0.1:0", "127.0.0.1:65536"),
-                malformed(Setting.METRICS_LISTEN, "127.0.0.1", ":2391", "2391"),
-                malformed(Setting.WARN_DISK_FREE, "10", "0%"),
-                malformed(Setting.WARN_QUOTA_USE, "101%"),
-                malformed(Setting.WARN_FRAGMENTATION, "half"),
-                malformed(Setting.WARN_FSYNC_LATENCY, "10", "-1ms"),
-                malformed(Setting.WARN_CERTIFICATE_EXPIRY, "7 days", "5min", "OFF", "", "d"),
-                malformed(Setting.WARN_COMMIT_LATENCY, "0ms"),
-                malformed(Setting.WARN_LEADER_CHANGES, "3.5"),
-                malformed(Setting.WARN_RAFT_LAG, "no"),
-                malformed(Setting.WARN_OPEN_FILES, "many"),
-                malformed(Setting.LOG_LEVEL, "INFO", "loud"));
+                invalid(Setting.SOCKET, "agent.sock", ""),
+                invalid(Setting.STATE_DIR, "var/lib"),
+                invalid(Setting.PREFIX, "etcd-agent", "/etcd-agent/", "/"),
+                invalid(Setting.ENDPOINT, "10.0.0.1:2379", "ftp://10.0.0.1:2379", "http://10.0.0.1"),
+                invalid(Setting.ENDPOINT, "http://:2379", "http://10.0.0.1:2379,http://10.0.0.2:2379"),
+                invalid(Setting.ENDPOINT, "http://10.0 0.1:2379", "http://10.0.0.1:2379,10.0.0.2:2379"),
+                invalid(Setting.CACERT, "ca.pem"),
+                invalid(Setting.CERT, "cert.pem"),
+                invalid(Setting.KEY, "key.pem"),
+                invalid(Setting.ETCD_PASSWORD_FILE, "password"),
+                invalid(Setting.UNIT, "etcd", "etc*.service"),
+                invalid(Setting.HOOK_TIMEOUT, "0"),
+                invalid(Setting.HEALTH_INTERVAL, "0", "5s", "1.5"),
+                invalid(Setting.VERIFY_TIMEOUT, "86401", "-1"),
+                invalid(Setting.BACKUP_INTERVAL, "6", "0h", "30s"),
+                invalid(Setting.BACKUP_DIR, "backups"),
+                invalid(Setting.BACKUP_RETENTION, "4", "0,2d", "2d,4"),
+                invalid(Setting.LISTEN, "2390", ":2390", "10.0.0.1", "10.0.0.1:0", "10.0.0.1:65536"),
+                invalid(Setting.LISTEN, "10.0.0.256:2390", "010.0.0.1:2390", "::1:2390", "[10.0.0.1]:2390"),
+                invalid(Setting.LISTEN, "localhost:2390", "https://10.0.0.1:2390"),
+                invalid(Setting.LISTEN_CERT, "cert.pem"),
+                invalid(Setting.LISTEN_KEY, "key.pem"),
+                invalid(Setting.LISTEN_CACERT, "ca.pem"),
+                invalid(Setting.REMOTE_OBSERVE, "monitor", "CN:monitor", "cn:", "cn:a,,cn:b"),
+                invalid(Setting.REMOTE_INSPECT, "dns:*.example", "ip:10.0.0.0/8", "email:ops"),
+                invalid(Setting.REMOTE_OPERATE, "uri:controller", "o:acme"),
+                invalid(Setting.METRICS_LISTEN, "0.0.0.0:2391", "[::]:2391", "10.0.0.1:2391", "127.0.0.256:2391"),
+                invalid(Setting.METRICS_LISTEN, "127.0.0.1.example.org:2391", "127.0.0.1:0", "127.0.0.1:65536"),
+                invalid(Setting.METRICS_LISTEN, "127.0.0.1", ":2391", "2391"),
+                invalid(Setting.WARN_DISK_FREE, "10", "0%"),
+                invalid(Setting.WARN_QUOTA_USE, "101%"),
+                invalid(Setting.WARN_FRAGMENTATION, "half"),
+                invalid(Setting.WARN_FSYNC_LATENCY, "10", "-1ms"),
+                invalid(Setting.WARN_CERTIFICATE_EXPIRY, "7 days", "5min", "OFF", "", "d"),
+                invalid(Setting.WARN_COMMIT_LATENCY, "0ms"),
+                invalid(Setting.WARN_LEADER_CHANGES, "3.5"),
+                invalid(Setting.WARN_RAFT_LAG, "no"),
+                invalid(Setting.WARN_OPEN_FILES, "many"),
+                invalid(Setting.LOG_LEVEL, "INFO", "loud"));
     }
 
     @Test
-    void nothingIsNeededOnANormalHost() {
+    void parse_noSettings_usesDefaults() {
         assertEquals(
                 new AgentConfig(
                         Path.of("/run/etcd-agent/agent.sock"),
@@ -109,12 +109,12 @@ class AgentConfigTest {
                         Level.INFO,
                         Optional.empty(),
                         Check.thresholds(check -> check.parseThreshold(check.defaultThreshold())),
-                        FOUND.member()),
+                        DISCOVERED.member()),
                 config(Map.of("PATH", "/usr/bin", "ETCD_NAME", "node1")));
     }
 
     @Test
-    void everySettingHasAnEffect() {
+    void parse_allSettings_appliesEachValue() {
         Map<String, String> environment = new HashMap<>();
         environment.put("ETCD_AGENT_SOCKET", "/s/agent.sock");
         environment.put("ETCD_AGENT_STATE_DIR", "/s/state");
@@ -182,12 +182,12 @@ class AgentConfigTest {
                         Check.thresholds(check -> check == Check.FSYNC_LATENCY
                                 ? OptionalDouble.empty()
                                 : check.parseThreshold(check == Check.DISK_FREE ? "5%" : check.defaultThreshold())),
-                        FOUND.member()),
+                        DISCOVERED.member()),
                 config(environment));
     }
 
     @Test
-    void caWorksWithoutAClientCertificate() {
+    void parse_caWithoutClientCertificate_isAccepted() {
         assertEquals(
                 Optional.of(new TlsFiles(Path.of("/pki/ca.pem"), Optional.empty(), Optional.empty())),
                 config(Map.of("ETCD_AGENT_ENDPOINT", "https://10.0.0.1:2379", "ETCD_AGENT_CACERT", "/pki/ca.pem"))
@@ -195,7 +195,7 @@ class AgentConfigTest {
     }
 
     @Test
-    void anEmptyValueOfASettingThatMayBeUnsetCountsAsUnset() {
+    void parse_emptyOptionalSetting_isTreatedAsUnset() {
         AgentConfig config = config(Map.of("ETCD_AGENT_CACERT", "", "ETCD_AGENT_BACKUP_DIR", ""));
 
         assertEquals(config(Map.of()), config);
@@ -208,55 +208,56 @@ class AgentConfigTest {
         "localhost:1, 127.0.0.1",
         "[::1]:2391, 0:0:0:0:0:0:0:1"
     })
-    void metricsAreServedWithoutTlsOnLoopback(String set, String address) {
-        InetSocketAddress port =
-                config(Map.of("ETCD_AGENT_METRICS_LISTEN", set)).metricsPort().orElseThrow();
+    void metricsListen_loopbackAddress_isAccepted(String value, String address) {
+        InetSocketAddress port = config(Map.of("ETCD_AGENT_METRICS_LISTEN", value))
+                .metricsAddress()
+                .orElseThrow();
 
         assertEquals(address, port.getAddress().getHostAddress());
         assertTrue(port.getAddress().isLoopbackAddress());
-        assertTrue(set.endsWith(":" + port.getPort()));
+        assertTrue(value.endsWith(":" + port.getPort()));
     }
 
     @Test
-    void metricsForOtherMachinesNeedTheTlsListener() {
-        List<String> faults = faults(Map.of("ETCD_AGENT_METRICS_LISTEN", "0.0.0.0:2391"));
+    void metricsListen_wildcardAddress_suggestsTlsListener() {
+        List<String> errors = errors(Map.of("ETCD_AGENT_METRICS_LISTEN", "0.0.0.0:2391"));
 
-        assertEquals(1, faults.size(), faults::toString);
-        assertTrue(faults.get(0).contains("loopback") && faults.get(0).contains("ETCD_AGENT_LISTEN"), faults::toString);
+        assertEquals(1, errors.size(), errors::toString);
+        assertTrue(errors.get(0).contains("loopback") && errors.get(0).contains("ETCD_AGENT_LISTEN"), errors::toString);
     }
 
     @ParameterizedTest
     @CsvSource({"error, SEVERE", "warn, WARNING", "info, INFO", "debug, FINE"})
-    void eachLogLevelHasItsWord(String word, String level) {
+    void logLevel_mapsToJulLevel(String name, String level) {
         assertEquals(
-                Level.parse(level), config(Map.of("ETCD_AGENT_LOG_LEVEL", word)).logLevel());
+                Level.parse(level), config(Map.of("ETCD_AGENT_LOG_LEVEL", name)).logLevel());
     }
 
     @ParameterizedTest
-    @MethodSource("malformedValues")
-    void aMalformedValueIsNamedWithItsVariable(Malformed malformed) {
-        String variable = malformed.setting().variable();
-        for (String value : malformed.values()) {
-            List<String> faults = faults(Map.of(variable, value));
+    @MethodSource("invalidValues")
+    void parse_invalidValue_reportsVariableAndValue(InvalidValues invalidValues) {
+        String variable = invalidValues.setting().variable();
+        for (String value : invalidValues.values()) {
+            List<String> errors = errors(Map.of(variable, value));
             assertTrue(
-                    faults.stream()
-                            .anyMatch(fault -> fault.startsWith(variable + " is not ") && fault.endsWith(": " + value)),
-                    faults.toString());
+                    errors.stream()
+                            .anyMatch(error -> error.startsWith(variable + " is not ") && error.endsWith(": " + value)),
+                    errors.toString());
         }
     }
 
     @Test
-    void everySettingHasValuesThatAreRefused() {
-        Set<Setting> tried = EnumSet.noneOf(Setting.class);
-        malformedValues().map(Malformed::setting).forEach(tried::add);
+    void invalidValues_coverEverySetting() {
+        Set<Setting> covered = EnumSet.noneOf(Setting.class);
+        invalidValues().map(InvalidValues::setting).forEach(covered::add);
 
         // Any text may be the name of a user.
-        assertEquals(EnumSet.complementOf(EnumSet.of(Setting.ETCD_USER)), tried);
+        assertEquals(EnumSet.complementOf(EnumSet.of(Setting.ETCD_USER)), covered);
     }
 
     @Test
-    void allErrorsAreReportedAtOnce() {
-        List<String> faults = faults(Map.of(
+    void parse_multipleErrors_reportsAll() {
+        List<String> errors = errors(Map.of(
                 "ETCD_AGENT_SOKET", "x",
                 "ETCD_AGENT_SOCKET", "agent.sock",
                 "ETCD_AGENT_ENDPOINT", "nowhere",
@@ -264,46 +265,47 @@ class AgentConfigTest {
                 "ETCD_AGENT_UNIT", "etcd",
                 "ETCD_AGENT_LOG_LEVEL", "loud"));
 
-        List<String> beginnings = List.of(
+        List<String> prefixes = List.of(
                 "ETCD_AGENT_SOKET is not a setting",
                 "ETCD_AGENT_ENDPOINT is not ",
                 "ETCD_AGENT_SOCKET is not ",
                 "ETCD_AGENT_CERT and ETCD_AGENT_KEY must be set together",
                 "ETCD_AGENT_UNIT is not ",
                 "ETCD_AGENT_LOG_LEVEL is not ");
-        assertEquals(beginnings.size(), faults.size(), faults.toString());
-        for (int i = 0; i < beginnings.size(); i++) {
-            assertTrue(faults.get(i).startsWith(beginnings.get(i)), faults.toString());
+        assertEquals(prefixes.size(), errors.size(), errors.toString());
+        for (int i = 0; i < prefixes.size(); i++) {
+            assertTrue(errors.get(i).startsWith(prefixes.get(i)), errors.toString());
         }
     }
 
     @Test
-    void settingsThatNeedOthersNameThem() {
-        Map<String, List<String>> together = Map.of(
+    void parse_missingDependentSetting_namesBothVariables() {
+        Map<String, List<String>> pairsByError = Map.of(
                 "ETCD_AGENT_CERT and ETCD_AGENT_KEY must be set together",
                 List.of("ETCD_AGENT_CERT", "ETCD_AGENT_KEY"),
                 "ETCD_AGENT_ETCD_USER and ETCD_AGENT_ETCD_PASSWORD_FILE must be set together",
                 List.of("ETCD_AGENT_ETCD_USER", "ETCD_AGENT_ETCD_PASSWORD_FILE"));
-        together.forEach((fault, pair) -> {
-            for (String alone : pair) {
-                Map<String, String> half = Map.of(alone, "/somewhere/file", "ETCD_AGENT_CACERT", "/pki/ca.pem");
-                assertEquals(List.of(fault), faults(half), alone);
+        pairsByError.forEach((error, pair) -> {
+            for (String variable : pair) {
+                Map<String, String> environment =
+                        Map.of(variable, "/somewhere/file", "ETCD_AGENT_CACERT", "/pki/ca.pem");
+                assertEquals(List.of(error), errors(environment), variable);
             }
         });
         assertEquals(
                 List.of("an https ETCD_AGENT_ENDPOINT needs ETCD_AGENT_CACERT"),
-                faults(Map.of("ETCD_AGENT_ENDPOINT", "https://10.0.0.1:2379")));
+                errors(Map.of("ETCD_AGENT_ENDPOINT", "https://10.0.0.1:2379")));
         assertEquals(
                 List.of("ETCD_AGENT_CERT needs ETCD_AGENT_CACERT"),
-                faults(Map.of("ETCD_AGENT_CERT", "/pki/cert.pem", "ETCD_AGENT_KEY", "/pki/key.pem")));
+                errors(Map.of("ETCD_AGENT_CERT", "/pki/cert.pem", "ETCD_AGENT_KEY", "/pki/key.pem")));
     }
 
-    private static List<String> faults(Map<String, String> environment) {
-        return faults(environment, FOUND);
+    private static List<String> errors(Map<String, String> environment) {
+        return errors(environment, DISCOVERED);
     }
 
     private static AgentConfig config(Map<String, String> environment) {
-        return config(environment, FOUND);
+        return config(environment, DISCOVERED);
     }
 
     private static AgentConfig config(Map<String, String> environment, EtcdDiscovery.DiscoveryResult discovered) {
@@ -312,7 +314,7 @@ class AgentConfigTest {
         return report.config().orElseThrow();
     }
 
-    private static List<String> faults(Map<String, String> environment, EtcdDiscovery.DiscoveryResult discovered) {
+    private static List<String> errors(Map<String, String> environment, EtcdDiscovery.DiscoveryResult discovered) {
         ConfigReport report = report(environment, discovered);
         assertEquals(Optional.empty(), report.config());
         return report.errors();
@@ -323,9 +325,9 @@ class AgentConfigTest {
     }
 
     @Test
-    void unsetValuesComeFromEtcdsUnit() {
-        EtcdDiscovery.DiscoveryResult tls =
-                FoundMember.at("https://10.0.0.1:2379", Optional.of("/etcd/ca.pem"), Optional.of("/etcd/member.pem"));
+    void parse_unsetValues_comeFromEtcdUnit() {
+        EtcdDiscovery.DiscoveryResult tls = DiscoveryFixture.runningMember(
+                "https://10.0.0.1:2379", Optional.of("/etcd/ca.pem"), Optional.of("/etcd/member.pem"));
 
         AgentConfig config = config(Map.of(), tls);
         assertEquals(URI.create("https://10.0.0.1:2379"), config.endpoint());
@@ -336,7 +338,7 @@ class AgentConfigTest {
                         Optional.of(Path.of("/etcd/member.pem.key")))),
                 config.tls());
 
-        AgentConfig own = config(
+        AgentConfig overridden = config(
                 Map.of("ETCD_AGENT_CERT", "/own/cert.pem", "ETCD_AGENT_KEY", "/own/key.pem", "ETCD_AGENT_CACERT", ""),
                 tls);
         assertEquals(
@@ -344,35 +346,36 @@ class AgentConfigTest {
                         Path.of("/etcd/ca.pem"),
                         Optional.of(Path.of("/own/cert.pem")),
                         Optional.of(Path.of("/own/key.pem")))),
-                own.tls());
+                overridden.tls());
     }
 
     @ParameterizedTest
     @CsvSource({"ETCD_AGENT_CERT", "ETCD_AGENT_KEY"})
-    void certificateAndKeyAreNeverFromDifferentSources(String half) {
-        EtcdDiscovery.DiscoveryResult tls =
-                FoundMember.at("https://10.0.0.1:2379", Optional.of("/etcd/ca.pem"), Optional.of("/etcd/member.pem"));
+    void parse_onlyCertificateOrKeySet_isRejected(String variable) {
+        EtcdDiscovery.DiscoveryResult tls = DiscoveryFixture.runningMember(
+                "https://10.0.0.1:2379", Optional.of("/etcd/ca.pem"), Optional.of("/etcd/member.pem"));
 
         assertEquals(
                 List.of("ETCD_AGENT_CERT and ETCD_AGENT_KEY must be set together"),
-                faults(Map.of(half, "/own/file.pem"), tls));
+                errors(Map.of(variable, "/own/file.pem"), tls));
     }
 
     @Test
-    void missingCaOfTheFoundMemberIsNoErrorInTheSettings() {
-        EtcdDiscovery.DiscoveryResult tls = FoundMember.at("https://10.0.0.1:2379", Optional.empty(), Optional.empty());
+    void parse_discoveredMemberWithoutCa_isAccepted() {
+        EtcdDiscovery.DiscoveryResult tls =
+                DiscoveryFixture.runningMember("https://10.0.0.1:2379", Optional.empty(), Optional.empty());
 
         assertEquals(Optional.empty(), config(Map.of(), tls).tls());
     }
 
     @Test
-    void withoutAnEndpointThereIsNoConfiguration() {
-        assertEquals(List.of(), faults(Map.of(), EtcdDiscovery.DiscoveryResult.unknown(List.of())));
+    void parse_noEndpoint_returnsNoConfig() {
+        assertEquals(List.of(), errors(Map.of(), EtcdDiscovery.DiscoveryResult.unknown(List.of())));
     }
 
     @ParameterizedTest
     @CsvSource({"ETCD_AGENT_LISTEN_CERT", "ETCD_AGENT_LISTEN_KEY", "ETCD_AGENT_LISTEN_CACERT"})
-    void aListenerNeedsAllOfItsFiles(String missing) {
+    void listen_missingFile_isRejected(String missing) {
         Map<String, String> environment = new HashMap<>(Map.of(
                 "ETCD_AGENT_LISTEN", "[::]:2390",
                 "ETCD_AGENT_LISTEN_CERT", "/pki/server.pem",
@@ -383,14 +386,14 @@ class AgentConfigTest {
         assertEquals(
                 List.of("ETCD_AGENT_LISTEN needs ETCD_AGENT_LISTEN_CERT, ETCD_AGENT_LISTEN_KEY and"
                         + " ETCD_AGENT_LISTEN_CACERT"),
-                faults(environment));
+                errors(environment));
     }
 
     @Test
-    void rolesAndFilesWithoutAListenerAreAccepted() {
+    void listen_unsetWithRolesAndFiles_isAccepted() {
         assertEquals(
                 Optional.empty(),
                 config(Map.of("ETCD_AGENT_LISTEN_CERT", "/pki/server.pem", "ETCD_AGENT_REMOTE_OPERATE", "cn:a"))
-                        .remote());
+                        .tlsListener());
     }
 }

@@ -39,7 +39,8 @@ class ConfigReportTest {
     private static IssuedCertificate expired;
 
     private final Map<String, String> environment = new HashMap<>();
-    private EtcdDiscovery.DiscoveryResult detected = FoundMember.at(ENDPOINT, Optional.empty(), Optional.empty());
+    private EtcdDiscovery.DiscoveryResult discovered =
+            DiscoveryFixture.runningMember(ENDPOINT, Optional.empty(), Optional.empty());
 
     @TempDir
     private Path directory;
@@ -55,7 +56,7 @@ class ConfigReportTest {
     }
 
     @BeforeEach
-    void listenerWithGoodFiles() throws Exception {
+    void setUpListener() throws Exception {
         key = Files.copy(server.key(), directory.resolve("key.pem"));
         Files.setPosixFilePermissions(key, PosixFilePermissions.fromString("rw-r-----"));
         environment.put("ETCD_AGENT_LISTEN", "127.0.0.1:2390");
@@ -66,51 +67,52 @@ class ConfigReportTest {
     }
 
     private ConfigReport report() {
-        return ConfigReport.of(SettingValues.of(environment), unit -> detected).withCertificates(Clock.systemUTC());
+        return ConfigReport.of(SettingValues.of(environment), unit -> discovered)
+                .withCertificates(Clock.systemUTC());
     }
 
-    private void assertOnly(boolean blocking, String words) {
+    private void assertSingleProblem(boolean blocking, String expectedText) {
         List<ConfigProblem> problems = report().problems();
         assertEquals(1, problems.size(), problems::toString);
         assertEquals(blocking, problems.get(0).blocking(), problems::toString);
-        assertTrue(problems.get(0).describe().contains(words), problems::toString);
+        assertTrue(problems.get(0).describe().contains(expectedText), problems::toString);
     }
 
     // --- The TLS listener ---
 
     @Test
-    void goodFilesAndANameAreNoProblem() {
+    void listener_validFiles_hasNoProblems() {
         assertEquals(List.of(), report().problems());
     }
 
     @Test
-    void missingKeyIsFoundWhenTheFilesAreTried() throws Exception {
+    void listener_missingKey_failsFileCheck() throws Exception {
         Files.delete(key);
 
-        assertTrue(report().passes());
-        ConfigReport tried = report().tryFiles();
-        assertFalse(tried.passes());
-        assertTrue(tried.problems().toString().contains(key + ": no such file"), tried.problems()::toString);
+        assertTrue(report().isValid());
+        ConfigReport checked = report().withFileChecks();
+        assertFalse(checked.isValid());
+        assertTrue(checked.problems().toString().contains(key + ": no such file"), checked.problems()::toString);
     }
 
     @Test
-    void expiredCertificateIsABlockingProblem() {
+    void listener_expiredCertificate_isBlocking() {
         environment.put("ETCD_AGENT_LISTEN_CERT", expired.certificate().toString());
 
-        assertOnly(true, "expired at");
-        assertFalse(report().passes());
+        assertSingleProblem(true, "expired at");
+        assertFalse(report().isValid());
     }
 
     @Test
-    void aKeyThatEverybodyMayReadIsWarnedOf() throws Exception {
+    void listener_worldReadableKey_warns() throws Exception {
         Files.setPosixFilePermissions(key, PosixFilePermissions.fromString("rw-r--r--"));
 
-        assertOnly(false, key + " is not secret: everybody on this host may read it");
-        assertOnly(false, "chmod o= " + key);
+        assertSingleProblem(false, key + " is not secret: everybody on this host may read it");
+        assertSingleProblem(false, "chmod o= " + key);
     }
 
     @Test
-    void anExpiredAuthorityAmongOthersIsNoProblem() throws Exception {
+    void listener_expiredCaInValidBundle_hasNoProblems() throws Exception {
         Path bundle = directory.resolve("bundle.pem");
         environment.put("ETCD_AGENT_LISTEN_CACERT", bundle.toString());
         Files.writeString(bundle, Files.readString(expired.certificate()) + Files.readString(ca));
@@ -122,22 +124,23 @@ class ConfigReportTest {
 
     /** Some setups, such as that of apache/apisix, have one CA for servers and another one for clients. */
     @Test
-    void caThatDidNotSignEtcdsCertificateIsABlockingProblem() {
+    void member_certificateNotSignedByCa_isBlocking() {
         environment.clear();
-        Path other = TestCertificates.create(directory.resolve("other")).ca();
-        LocalMember found = FoundMember.at("https://127.0.0.1:2379", Optional.of(other.toString()), Optional.empty())
+        Path otherCa = TestCertificates.create(directory.resolve("other")).ca();
+        LocalMember discoveredMember = DiscoveryFixture.runningMember(
+                        "https://127.0.0.1:2379", Optional.of(otherCa.toString()), Optional.empty())
                 .member()
                 .orElseThrow();
         LocalMember member = new LocalMember(
-                found.settings(),
-                found.endpoint(),
-                found.ca(),
+                discoveredMember.settings(),
+                discoveredMember.endpoint(),
+                discoveredMember.ca(),
                 Optional.empty(),
                 Optional.empty(),
                 Optional.of(CertificateFile.read(server.certificate())));
-        detected = new EtcdDiscovery.DiscoveryResult(Optional.of(member), Optional.empty(), true, List.of());
+        discovered = new EtcdDiscovery.DiscoveryResult(Optional.of(member), Optional.empty(), true, List.of());
 
-        assertOnly(true, "is not signed by a CA in " + other);
+        assertSingleProblem(true, "is not signed by a CA in " + otherCa);
 
         environment.put("ETCD_AGENT_CACERT", ca.toString());
 
@@ -146,39 +149,40 @@ class ConfigReportTest {
 
     private static EtcdDiscovery.DiscoveryResult notRunning(String endpoint) {
         return new EtcdDiscovery.DiscoveryResult(
-                FoundMember.at(endpoint, Optional.empty(), Optional.empty()).member(),
+                DiscoveryFixture.runningMember(endpoint, Optional.empty(), Optional.empty())
+                        .member(),
                 Optional.empty(),
                 false,
                 List.of(ConfigProblem.blocking("a file cannot be read", "let it be read")));
     }
 
     @Test
-    void reportWithProblemsIsProvisionalUntilEtcdRuns() {
-        assertFalse(report().provisional());
+    void isProvisional_problemsWhileEtcdIsDown_returnsTrue() {
+        assertFalse(report().isProvisional());
 
-        detected = notRunning(ENDPOINT);
-        assertTrue(report().provisional());
+        discovered = notRunning(ENDPOINT);
+        assertTrue(report().isProvisional());
 
         environment.put("ETCD_AGENT_ENDPOINT", ENDPOINT);
-        assertFalse(report().provisional());
+        assertFalse(report().isProvisional());
     }
 
     @Test
-    void reportWithAnotherEndpointIsOutdated() {
-        AgentConfig now = report().config().orElseThrow();
+    void isOutdatedBy_differentEndpoint_returnsTrue() {
+        AgentConfig currentConfig = report().config().orElseThrow();
 
-        detected = notRunning(ENDPOINT);
-        assertFalse(report().outdatedBy(now));
+        discovered = notRunning(ENDPOINT);
+        assertFalse(report().isOutdatedBy(currentConfig));
 
-        detected = notRunning("http://10.0.0.1:2379");
-        assertTrue(report().outdatedBy(now));
+        discovered = notRunning("http://10.0.0.1:2379");
+        assertTrue(report().isOutdatedBy(currentConfig));
     }
 
     @Test
-    void whatIsPrintedHasEachValueWithItsSourceAndThenTheProblems() {
+    void print_showsValuesSourcesAndProblems() {
         environment.clear();
         environment.put("ETCD_AGENT_REMOTE_OPERATE", "cn:a");
-        detected = notRunning("http://10.0.0.1:2379");
+        discovered = notRunning("http://10.0.0.1:2379");
         ByteArrayOutputStream out = new ByteArrayOutputStream();
 
         report().print(new PrintStream(out, true, StandardCharsets.UTF_8));

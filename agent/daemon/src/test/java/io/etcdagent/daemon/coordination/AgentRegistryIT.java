@@ -10,8 +10,8 @@ import io.etcdagent.daemon.etcd.EtcdFailover;
 import io.etcdagent.daemon.etcd.KeyValue;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.Transaction;
-import io.etcdagent.daemon.testing.QuickTime;
-import io.etcdagent.daemon.testing.SharedClusters;
+import io.etcdagent.daemon.testing.AcceleratedTime;
+import io.etcdagent.daemon.testing.SharedClusterExtension;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.protocol.AgentsView.AgentView;
 import io.etcdagent.testkit.Await;
@@ -28,7 +28,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
 
 /** Tests one agent's entry in a real etcd, and its thread if no member answers. */
-@ExtendWith(SharedClusters.class)
+@ExtendWith(SharedClusterExtension.class)
 final class AgentRegistryIT {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(30);
@@ -97,7 +97,7 @@ final class AgentRegistryIT {
     }
 
     private static Time quickTime(LongSupplier nanos) {
-        return new QuickTime(nanos, pause -> {});
+        return new AcceleratedTime(nanos, pause -> {});
     }
 
     private AgentRegistry registry(EtcdFailover etcd, Time time) {

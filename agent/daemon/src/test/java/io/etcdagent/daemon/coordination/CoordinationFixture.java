@@ -4,7 +4,7 @@ import io.etcdagent.daemon.api.Samples;
 import io.etcdagent.daemon.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.daemon.etcd.EtcdConnection;
 import io.etcdagent.daemon.etcd.EtcdFailover;
-import io.etcdagent.daemon.testing.QuickTime;
+import io.etcdagent.daemon.testing.AcceleratedTime;
 import io.etcdagent.daemon.testing.TestConnections;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.protocol.OperationKind;
@@ -49,7 +49,7 @@ final class CoordinationFixture implements AutoCloseable {
 
     /** A lock whose waiting claims read the queue without pauses. */
     RestartLock lock(Duration leaseTtl) {
-        return lock(leaseTtl, new QuickTime(System::nanoTime, pause -> {}));
+        return lock(leaseTtl, new AcceleratedTime(System::nanoTime, pause -> {}));
     }
 
     RestartLock lock(Duration leaseTtl, Time time) {

@@ -7,8 +7,8 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.etcd.EtcdConnection;
 import io.etcdagent.daemon.etcd.KeyValue;
-import io.etcdagent.daemon.testing.QuickTime;
-import io.etcdagent.daemon.testing.SharedClusters;
+import io.etcdagent.daemon.testing.AcceleratedTime;
+import io.etcdagent.daemon.testing.SharedClusterExtension;
 import io.etcdagent.daemon.time.SystemTime;
 import io.etcdagent.testkit.Await;
 import io.etcdagent.testkit.EtcdBinaries;
@@ -31,7 +31,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
 
 /** Tests the restart lock with three real members, competing threads, and etcdctl as a process. */
-@ExtendWith(SharedClusters.class)
+@ExtendWith(SharedClusterExtension.class)
 final class RestartLockIT {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(60);
@@ -103,7 +103,7 @@ final class RestartLockIT {
     void remainingValidity_isTtlMinusMarginSinceLastKeepAlive() throws Exception {
         AtomicLong now = new AtomicLong();
         Duration validity = SHORT_TTL.multipliedBy(9).dividedBy(10);
-        try (RestartLock.Claim claim = fixture.lock(SHORT_TTL, new QuickTime(now::get, pause -> {}))
+        try (RestartLock.Claim claim = fixture.lock(SHORT_TTL, new AcceleratedTime(now::get, pause -> {}))
                 .join(CoordinationFixture.claimant("keeper"))) {
             assertEquals(validity, claim.remainingValidity());
             Duration elapsed = Duration.ofSeconds(5);

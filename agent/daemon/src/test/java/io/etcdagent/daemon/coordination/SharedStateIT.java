@@ -13,9 +13,9 @@ import io.etcdagent.daemon.etcd.EtcdException;
 import io.etcdagent.daemon.etcd.EtcdFailover;
 import io.etcdagent.daemon.etcd.KeyValue;
 import io.etcdagent.daemon.etcd.Transaction;
-import io.etcdagent.daemon.testing.QuickTime;
-import io.etcdagent.daemon.testing.SharedClusters;
-import io.etcdagent.daemon.testing.TestTime;
+import io.etcdagent.daemon.testing.AcceleratedTime;
+import io.etcdagent.daemon.testing.FakeTime;
+import io.etcdagent.daemon.testing.SharedClusterExtension;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.Phase;
@@ -35,7 +35,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
 
 /** Tests the cache with a real etcd. A test can hide its members: then no call is possible, but the watch continues. */
-@ExtendWith(SharedClusters.class)
+@ExtendWith(SharedClusterExtension.class)
 final class SharedStateIT {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(30);
@@ -61,7 +61,7 @@ final class SharedStateIT {
 
     /** Reads the record at this interval, and whenever the watch reports a change. */
     private SharedState state(Duration interval) {
-        return state(interval, new TestTime(() -> System.nanoTime() + clockOffset.get()));
+        return state(interval, new FakeTime(() -> System.nanoTime() + clockOffset.get()));
     }
 
     private SharedState state(Duration interval, Time time) {
@@ -163,7 +163,7 @@ final class SharedStateIT {
     void poll_etcdUnreachable_backsOffExponentially() {
         List<Duration> delays = new CopyOnWriteArrayList<>();
         reachableMembers.clear();
-        state = state(Duration.ofSeconds(5), new QuickTime(System::nanoTime, delays::add));
+        state = state(Duration.ofSeconds(5), new AcceleratedTime(System::nanoTime, delays::add));
 
         state.start();
 

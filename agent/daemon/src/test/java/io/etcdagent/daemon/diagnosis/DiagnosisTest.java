@@ -17,7 +17,7 @@ import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.TlsFailure;
 import io.etcdagent.daemon.preflight.PreflightFinding;
 import io.etcdagent.daemon.preflight.PreflightReport;
-import io.etcdagent.daemon.testing.SampleCluster;
+import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.daemon.unit.UnitState;
 import io.etcdagent.daemon.unit.UnitState.ActiveState;
 import io.etcdagent.protocol.DiagnosisReport;
@@ -194,7 +194,7 @@ final class DiagnosisTest {
     void diagnose_unknownHostWithoutData_omitsAgentStart() {
         EvidenceFixture unknown = down(STOPPED)
                 .disk(diskWithoutData(DirectoryState.EMPTY))
-                .cluster(cluster -> cluster.noList().local(Optional.empty()));
+                .cluster(cluster -> cluster.noMemberList().local(Optional.empty()));
 
         assertFalse(steps(assertFindings("stopped", unknown)).contains("etcd-agentctl start"));
         assertTrue(steps(assertFindings("stopped", down(STOPPED))).contains("etcd-agentctl start"));
@@ -207,8 +207,8 @@ final class DiagnosisTest {
                 .contains("etcd-agentctl start"));
     }
 
-    private static void loseQuorum(SampleCluster cluster) {
-        cluster.silent(2).readFails(3).listAge(Duration.ofSeconds(9));
+    private static void loseQuorum(ClusterFixture cluster) {
+        cluster.unreachable(2).readFails(3).listAge(Duration.ofSeconds(9));
     }
 
     private static String steps(DiagnosisReport diagnosis) {
@@ -224,9 +224,9 @@ final class DiagnosisTest {
                     "quorum-unknown",
                     cluster()
                             .logged(TIMED_OUT)
-                            .cluster(cluster -> cluster.silent(1, liveness)
-                                    .silent(2, liveness)
-                                    .silent(3)));
+                            .cluster(cluster -> cluster.unreachable(1, liveness)
+                                    .unreachable(2, liveness)
+                                    .unreachable(3)));
         }
         // A refused login: they return their status, with a leader, but no key.
         assertFindings(
@@ -236,9 +236,9 @@ final class DiagnosisTest {
                 "no-quorum",
                 cluster()
                         .cluster(cluster -> cluster.readFails(1)
-                                .namesLeader(1, MemberId.NONE)
-                                .silent(2, Liveness.UNKNOWN)
-                                .silent(3, Liveness.UNKNOWN)));
+                                .reportsLeader(1, MemberId.NONE)
+                                .unreachable(2, Liveness.UNKNOWN)
+                                .unreachable(3, Liveness.UNKNOWN)));
     }
 
     @ParameterizedTest
@@ -336,21 +336,26 @@ final class DiagnosisTest {
         String added = "{\"level\":\"info\",\"msg\":\"added member\"}";
         assertFindings(
                 "cluster-id-mismatch",
-                cluster().cluster(cluster -> cluster.silent(3, Liveness.ALIVE)).logged(added, mismatch));
+                cluster()
+                        .cluster(cluster -> cluster.unreachable(3, Liveness.ALIVE))
+                        .logged(added, mismatch));
         assertFindings(
                 "",
-                cluster().cluster(cluster -> cluster.silent(3, Liveness.ALIVE)).logged(mismatch, added));
+                cluster()
+                        .cluster(cluster -> cluster.unreachable(3, Liveness.ALIVE))
+                        .logged(mismatch, added));
     }
 
     @Test
     void diagnose_stalePeerErrors_doNotHideQuorumLoss() {
         EvidenceFixture survivor = cluster()
-                .cluster(cluster -> cluster.readFails(1).silent(2).silent(3).alarmsUnread())
+                .cluster(cluster ->
+                        cluster.readFails(1).unreachable(2).unreachable(3).alarmsUnavailable())
                 .logged("request cluster ID mismatch", "alarm CORRUPT raised by peer 1", SLOW);
 
         assertFindings("no-quorum", survivor);
         assertFindings(
-                "", cluster().cluster(cluster -> cluster.silent(3)).logged("remote error: tls: bad certificate"));
+                "", cluster().cluster(cluster -> cluster.unreachable(3)).logged("remote error: tls: bad certificate"));
     }
 
     /** That is how 3.4 logs under systemd by default. */
@@ -371,7 +376,7 @@ final class DiagnosisTest {
         assertFindings(
                 "",
                 cluster()
-                        .cluster(cluster -> cluster.silent(3, Liveness.ALIVE))
+                        .cluster(cluster -> cluster.unreachable(3, Liveness.ALIVE))
                         .logged("request cluster ID mismatch", "removed member 7 from cluster 8"));
     }
 
@@ -380,7 +385,7 @@ final class DiagnosisTest {
         String remove = "etcdctl member remove ";
         assertInOrder(
                 stepsForLostDisk(cluster -> cluster.alarm(2, "NOSPACE")),
-                remove + SampleCluster.id(1).hex(),
+                remove + ClusterFixture.id(1).hex(),
                 "alarms clear",
                 "ctl recover");
         assertInOrder(
@@ -388,7 +393,7 @@ final class DiagnosisTest {
         assertInOrder(
                 stepsForLostDisk(cluster -> cluster.unstarted(4, true)),
                 "ETCDCTL_ENDPOINTS=",
-                remove + SampleCluster.id(4).hex(),
+                remove + ClusterFixture.id(4).hex(),
                 "ctl recover");
     }
 
@@ -398,12 +403,13 @@ final class DiagnosisTest {
 
         String steps = steps(assertFindings(
                 "rolled-back",
-                down(RUNNING).cluster(cluster -> cluster.alive(1).rolledBack(1).silent(3))));
+                down(RUNNING)
+                        .cluster(cluster -> cluster.reachable(1).rolledBack(1).unreachable(3))));
         assertTrue(steps.contains(RollbackDetector.ACCEPT_COMMAND), steps);
         assertFalse(steps.contains("systemctl stop"), "the quorum depends on this member");
     }
 
-    private static String stepsForLostDisk(Consumer<SampleCluster> secondProblem) {
+    private static String stepsForLostDisk(Consumer<ClusterFixture> secondProblem) {
         EvidenceFixture fixture =
                 down(STOPPED).disk(diskWithoutData(DirectoryState.EMPTY)).cluster(secondProblem);
         return String.join("\n", cause(Diagnosis.of(fixture.evidence())).nextSteps());
@@ -489,7 +495,7 @@ final class DiagnosisTest {
         DiagnosisReport diagnosis = assertFindings(
                 "rolled-back no-quorum",
                 crashLooping(3, 2)
-                        .cluster(cluster -> cluster.silent(2).readFails(3))
+                        .cluster(cluster -> cluster.unreachable(2).readFails(3))
                         .logged(ROLLED_BACK));
 
         assertInOrder(
@@ -508,7 +514,7 @@ final class DiagnosisTest {
     void diagnose_quorumLoss_needsNoLogLine() {
         DiagnosisReport diagnosis = assertFindings(
                 "no-quorum",
-                cluster().cluster(cluster -> cluster.readFails(1).silent(2).silent(3)));
+                cluster().cluster(cluster -> cluster.readFails(1).unreachable(2).unreachable(3)));
 
         assertTrue(
                 cause(diagnosis).reasons().toString().contains("m2 (8000000000000002) is down"), diagnosis::toString);
@@ -537,7 +543,7 @@ final class DiagnosisTest {
 
         assertFindings("no-space", cluster().cluster(cluster -> cluster.alarm(2, "NOSPACE")));
         assertFindings(
-                "no-space", cluster().cluster(SampleCluster::alarmsUnread).logged(line));
+                "no-space", cluster().cluster(ClusterFixture::alarmsUnavailable).logged(line));
         assertRuledOut(
                 "no-space",
                 "The alarm NOSPACE is not active now.",
@@ -549,7 +555,7 @@ final class DiagnosisTest {
 
     @Test
     void diagnose_otherClusterAtEndpoint_isReported() {
-        EvidenceFixture stray = cluster().cluster(cluster -> cluster.servedBy(SampleCluster.id(9), new ClusterId(5)));
+        EvidenceFixture stray = cluster().cluster(cluster -> cluster.servedBy(ClusterFixture.id(9), new ClusterId(5)));
         assertTrue(steps(assertFindings("stray-member", stray)).contains("recover --override data-unusable"));
 
         // Without a quorum of the recorded cluster, this host may be the one to keep.

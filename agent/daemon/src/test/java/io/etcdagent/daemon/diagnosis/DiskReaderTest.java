@@ -10,8 +10,8 @@ import io.etcdagent.daemon.discovery.EtcdSettings;
 import io.etcdagent.daemon.discovery.LocalMember;
 import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.etcd.MemberId;
-import io.etcdagent.daemon.testing.SampleCluster;
-import io.etcdagent.daemon.testing.TestUnit;
+import io.etcdagent.daemon.testing.ClusterFixture;
+import io.etcdagent.daemon.testing.FakeUnit;
 import io.etcdagent.daemon.unit.EtcdUnit;
 import io.etcdagent.daemon.unit.UnitState;
 import io.etcdagent.daemon.unit.UnitState.ActiveState;
@@ -50,7 +50,7 @@ import org.junit.jupiter.api.io.TempDir;
  */
 final class DiskReaderTest {
 
-    private static final MemberId LOCAL_ID = SampleCluster.id(1);
+    private static final MemberId LOCAL_ID = ClusterFixture.id(1);
     private static final long TERM = 7;
     private static final int LAST_INDEX = 20;
 
@@ -128,7 +128,7 @@ final class DiskReaderTest {
     }
 
     private void writeWal() throws IOException {
-        writeWal(LOCAL_ID, SampleCluster.CLUSTER);
+        writeWal(LOCAL_ID, ClusterFixture.CLUSTER_ID);
     }
 
     private void corruptSegment(Consumer<byte[]> mutation) throws IOException {
@@ -144,7 +144,7 @@ final class DiskReaderTest {
                 .evidence();
         return new Diagnostics(
                         evidence.node(),
-                        new TestUnit(),
+                        new FakeUnit(),
                         evidence::observation,
                         () -> Optional.of(member(directory)),
                         Optional::empty,
@@ -222,9 +222,10 @@ final class DiskReaderTest {
         writeWal(LOCAL_ID, new ClusterId(5));
         assertFindings(
                 "stray-member",
-                "The log on the disk belongs to cluster 5, but the cluster that answers is " + SampleCluster.CLUSTER,
+                "The log on the disk belongs to cluster 5, but the cluster that answers is "
+                        + ClusterFixture.CLUSTER_ID,
                 diagnosis(LAST_INDEX));
-        writeWal(SampleCluster.id(2), SampleCluster.CLUSTER);
+        writeWal(ClusterFixture.id(2), ClusterFixture.CLUSTER_ID);
         assertFindings("member-id-mismatch", "The log on the disk belongs to member m2 ", diagnosis(LAST_INDEX));
     }
 
@@ -278,7 +279,7 @@ final class DiskReaderTest {
         Files.createFile(
                 Files.createDirectories(directory.resolve("member/snap")).resolve("db"));
 
-        assertFindings("wiped", "", diagnose(stopped(), Map.of(), new TestUnit()));
+        assertFindings("wiped", "", diagnose(stopped(), Map.of(), new FakeUnit()));
     }
 
     @Test
@@ -286,13 +287,13 @@ final class DiskReaderTest {
         Map<String, String> settings = Map.of("wal-dir", walDisk.resolve("wal").toString());
         writeWal();
         Path database = Files.createFile(directory.resolve("member/snap/db"));
-        assertFindings("wiped", "", diagnose(stopped(), settings, new TestUnit()));
+        assertFindings("wiped", "", diagnose(stopped(), settings, new FakeUnit()));
 
         Files.move(directory.resolve("member/wal"), walDisk.resolve("wal"));
-        assertFindings("stopped", "", diagnose(stopped(), settings, new TestUnit()));
+        assertFindings("stopped", "", diagnose(stopped(), settings, new FakeUnit()));
 
         Files.delete(database);
-        assertFindings("wiped", "", diagnose(stopped(), settings, new TestUnit()));
+        assertFindings("wiped", "", diagnose(stopped(), settings, new FakeUnit()));
     }
 
     // ---- lines from before a change ----
@@ -348,7 +349,7 @@ final class DiskReaderTest {
         UnitState running =
                 new UnitState(ActiveState.ACTIVE, "running", Optional.of("run"), Optional.empty(), 7, "success", 0, 0);
         EvidenceFixture otherDown = EvidenceFixture.down(3, running)
-                .cluster(cluster -> cluster.alive(1).readFails(3));
+                .cluster(cluster -> cluster.reachable(1).readFails(3));
         String error = "certificate has expired or is not yet valid";
 
         assertFindings(

@@ -10,7 +10,7 @@ import io.etcdagent.daemon.discovery.LocalMember;
 import io.etcdagent.daemon.etcd.CertificateFile;
 import io.etcdagent.daemon.etcd.CertificateInfo;
 import io.etcdagent.daemon.etcd.MemberId;
-import io.etcdagent.daemon.testing.SampleCluster;
+import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.daemon.unit.ManualCommands;
 import io.etcdagent.daemon.unit.UnitState;
 import io.etcdagent.daemon.unit.UnitState.ActiveState;
@@ -34,7 +34,7 @@ final class EvidenceFixture {
     private static final Path DATA = Path.of("/var/lib/etcd");
     private static final long AMPLE_FREE_BYTES = 50_000_000_000L;
 
-    private final SampleCluster cluster;
+    private final ClusterFixture cluster;
     private Optional<UnitState> unit = Optional.of(unit(ActiveState.ACTIVE, "running", "success", 0, 0));
     private Optional<String> unitFailure = Optional.empty();
     private Optional<DiskEvidence> disk =
@@ -48,12 +48,12 @@ final class EvidenceFixture {
             "data-dir",
             DATA.toString(),
             "initial-advertise-peer-urls",
-            SampleCluster.peerUrl(1).toString()));
+            ClusterFixture.peerUrl(1).toString()));
     private List<String> currentLog = List.of();
     private List<String> previousLog = List.of();
 
     private EvidenceFixture(int size) {
-        cluster = SampleCluster.led(size, 2);
+        cluster = ClusterFixture.withLeader(size, 2);
     }
 
     static EvidenceFixture of(int size) {
@@ -68,7 +68,7 @@ final class EvidenceFixture {
 
     /** An m1 that is down, with its unit in this state. */
     static EvidenceFixture down(int size, UnitState unit) {
-        EvidenceFixture evidence = of(size).cluster(cluster -> cluster.silent(1));
+        EvidenceFixture evidence = of(size).cluster(cluster -> cluster.unreachable(1));
         evidence.unit = Optional.of(unit);
         return evidence;
     }
@@ -95,7 +95,7 @@ final class EvidenceFixture {
         return disk(state, 0, OptionalLong.empty(), AMPLE_FREE_BYTES);
     }
 
-    EvidenceFixture cluster(Consumer<SampleCluster> change) {
+    EvidenceFixture cluster(Consumer<ClusterFixture> change) {
         change.accept(cluster);
         return this;
     }
@@ -140,7 +140,7 @@ final class EvidenceFixture {
     }
 
     EvidenceFixture mark(long term, long index) {
-        marks = Map.of(SampleCluster.id(1), new Mark(term, index, "2026-11-27T02:00:00Z"));
+        marks = Map.of(ClusterFixture.id(1), new Mark(term, index, "2026-11-27T02:00:00Z"));
         return this;
     }
 

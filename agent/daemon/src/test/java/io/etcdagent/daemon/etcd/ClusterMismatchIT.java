@@ -4,9 +4,9 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import io.etcdagent.daemon.testing.BreakableMembers;
-import io.etcdagent.daemon.testing.Stranger;
+import io.etcdagent.daemon.testing.DisruptibleClusterExtension;
 import io.etcdagent.daemon.testing.TestConnections;
+import io.etcdagent.daemon.testing.UnrelatedCluster;
 import io.etcdagent.testkit.EtcdProcess;
 import io.etcdagent.testkit.LocalCluster;
 import java.nio.file.Path;
@@ -18,7 +18,7 @@ import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Uses real members of two clusters. */
-@ExtendWith(BreakableMembers.class)
+@ExtendWith(DisruptibleClusterExtension.class)
 class ClusterMismatchIT {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(30);
@@ -36,12 +36,12 @@ class ClusterMismatchIT {
             EtcdFailover singleMember = failover(connections, clusterId, List.of(replaced));
             singleMember.commit(Transaction.begin().put("/foreign/before", "1"), TIMEOUT);
             replaced.stop();
-            try (Stranger otherCluster = Stranger.inPlaceOf(replaced, directory)) {
+            try (UnrelatedCluster otherCluster = UnrelatedCluster.startAtAddressOf(replaced, directory)) {
                 EtcdException e = assertThrows(EtcdException.class, () -> singleMember.commit(write, TIMEOUT));
                 assertEquals(EtcdException.Kind.REFUSED, e.kind());
                 assertEquals(
                         replaced.clientUrl() + " is not asked: it belongs to cluster "
-                                + otherCluster.cluster().hex() + ", and this agent to cluster " + clusterId.hex(),
+                                + otherCluster.clusterId().hex() + ", and this agent to cluster " + clusterId.hex(),
                         e.getMessage());
                 failover(connections, clusterId, List.of(replaced, leader)).commit(write, TIMEOUT);
                 assertTrue(connections.to(leader).get("/foreign/a", TIMEOUT).isPresent());

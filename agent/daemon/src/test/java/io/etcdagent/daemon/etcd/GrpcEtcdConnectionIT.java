@@ -6,8 +6,8 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.etcd.EtcdException.Kind;
-import io.etcdagent.daemon.testing.FreePages;
-import io.etcdagent.daemon.testing.SharedClusters;
+import io.etcdagent.daemon.testing.Fragmentation;
+import io.etcdagent.daemon.testing.SharedClusterExtension;
 import io.etcdagent.daemon.testing.TestConnections;
 import io.etcdagent.testkit.Await;
 import io.etcdagent.testkit.EtcdProcess;
@@ -23,7 +23,7 @@ import org.junit.jupiter.api.extension.ExtendWith;
 /**
  * Makes calls to a real etcd. {@code SimulatedEtcdIT} compares keys, transactions and leases in thousands of cases.
  */
-@ExtendWith(SharedClusters.class)
+@ExtendWith(SharedClusterExtension.class)
 class GrpcEtcdConnectionIT {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(10);
@@ -118,7 +118,7 @@ class GrpcEtcdConnectionIT {
     @Test
     void defragment_shrinksDatabaseFile() throws EtcdException {
         EtcdConnection member = connections.to(cluster.followers().get(0));
-        new FreePages(member).make();
+        new Fragmentation(member).create();
         long sizeBefore = member.status(TIMEOUT).dbSize();
         member.defragment(TIMEOUT);
         assertTrue(member.status(TIMEOUT).dbSize() < sizeBefore / 2);

@@ -5,7 +5,7 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.etcd.EtcdException.Kind;
-import io.etcdagent.daemon.testing.BreakableMembers;
+import io.etcdagent.daemon.testing.DisruptibleClusterExtension;
 import io.etcdagent.daemon.testing.TestConnections;
 import io.etcdagent.testkit.Await;
 import io.etcdagent.testkit.EtcdProcess;
@@ -26,7 +26,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
 
 /** Uses members that are frozen, down, or without a quorum. */
-@ExtendWith(BreakableMembers.class)
+@ExtendWith(DisruptibleClusterExtension.class)
 class UnresponsiveMemberIT {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(10);

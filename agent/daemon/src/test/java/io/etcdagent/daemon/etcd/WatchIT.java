@@ -6,7 +6,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.etcd.EtcdConnection.Watch;
 import io.etcdagent.daemon.etcd.EtcdException.Kind;
-import io.etcdagent.daemon.testing.BreakableMembers;
+import io.etcdagent.daemon.testing.DisruptibleClusterExtension;
 import io.etcdagent.daemon.testing.TestConnections;
 import io.etcdagent.testkit.Await;
 import io.etcdagent.testkit.EtcdProcess;
@@ -19,7 +19,7 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
 
-@ExtendWith(BreakableMembers.class)
+@ExtendWith(DisruptibleClusterExtension.class)
 class WatchIT {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(10);

@@ -18,18 +18,18 @@ enum Fault {
     AGENT_KILLED {
         /** An agent that comes back does not continue the operation. It only starts what is down. */
         @Override
-        Fate fate(Point point) {
+        Expectation expectation(InjectionPoint point) {
             return switch (point.stage()) {
-                case RUNNING, PAST_LAST_LOOK -> Fate.SPARED;
-                case DOWN, STARTED, VERIFIED -> Fate.RESTARTED;
+                case RUNNING, PAST_RECHECK -> Expectation.NOT_STOPPED;
+                case DOWN, STARTED, VERIFIED -> Expectation.RESTARTED;
             };
         }
 
         @Override
-        void strike(Trial trial) {
+        void inject(FaultScenario trial) {
             trial.target().kill();
             trial.cluster().revokeLock(trial.target());
-            trial.restartOfRival().ifPresent(Trial.Operation::awaitEnd);
+            trial.restartPeer().ifPresent(FaultScenario.SubmittedOperation::awaitFinished);
             trial.target().start();
             trial.target().awaitResponding();
             trial.points().disarm();
@@ -40,50 +40,52 @@ enum Fault {
      * The agent is frozen until its lease has expired, and continues at the worst moment: while another agent's member
      * is down, if that agent was able to restart it.
      */
-    AGENT_FROZEN_RIVAL_DOWN {
+    AGENT_FROZEN_PEER_DOWN {
         @Override
-        Fate fate(Point point) {
-            if (!point.beforeLastLook()) {
-                return Fate.RESTARTED;
+        Expectation expectation(InjectionPoint point) {
+            if (!point.isBeforeRecheck()) {
+                return Expectation.RESTARTED;
             }
-            return point.inQueue() ? Fate.SPARED : Fate.EITHER;
+            return point.isInLockQueue() ? Expectation.NOT_STOPPED : Expectation.EITHER;
         }
 
         @Override
-        void strike(Trial trial) {
+        void inject(FaultScenario trial) {
             trial.target().freeze();
             trial.cluster().revokeLock(trial.target());
-            trial.passLease();
-            FaultPoints rivals = FaultPoints.of(trial.rival());
-            rivals.arm(Point.ETCD_STOP_AFTER.word());
-            Optional<Trial.Operation> rival = trial.restartOfRival();
-            rival.ifPresent(asked -> trial.await(
-                    "the rival is as far as it gets", () -> rivals.isReached() || asked.endedOrWaitsForLock()));
+            trial.advanceClockPastLease();
+            FaultPoints peerPoints = FaultPoints.of(trial.peer());
+            peerPoints.arm(InjectionPoint.ETCD_STOP_AFTER.id());
+            Optional<FaultScenario.SubmittedOperation> peerRestart = trial.restartPeer();
+            peerRestart.ifPresent(operation -> trial.await(
+                    "the rival is as far as it gets", () -> peerPoints.isReached() || operation.isFinishedOrQueued()));
             // It continues exactly where it was frozen.
             trial.points().disarm();
             trial.target().thaw();
             trial.await(
                     "the agent that was frozen has done what it does",
-                    () -> trial.operation().endedOrWaitsForLock() || !trial.etcdBeforeRuns());
-            rivals.disarm();
-            trial.operation().awaitEnd();
-            rival.ifPresent(Trial.Operation::awaitEnd);
+                    () -> trial.operation().isFinishedOrQueued() || !trial.isOriginalEtcdRunning());
+            peerPoints.disarm();
+            trial.operation().awaitFinished();
+            peerRestart.ifPresent(FaultScenario.SubmittedOperation::awaitFinished);
         }
     },
 
     /** The agent cannot reach any member, not even its own, until its lease has expired. */
-    CUT_OFF_FROM_ETCD {
+    AGENT_PARTITIONED {
         @Override
-        Fate fate(Point point) {
-            return point.beforeLastLook() && point.inQueue() ? Fate.SPARED : onlyForwardPastLastLook(point);
+        Expectation expectation(InjectionPoint point) {
+            return point.isBeforeRecheck() && point.isInLockQueue()
+                    ? Expectation.NOT_STOPPED
+                    : restartedIfPastRecheck(point);
         }
 
         @Override
-        void strike(Trial trial) {
+        void inject(FaultScenario trial) {
             List<Link> links = trial.cluster().agents().links(trial.target());
             trial.cluster().revokeLock(trial.target());
             links.forEach(Link::blackhole);
-            trial.passLease();
+            trial.advanceClockPastLease();
             trial.points().disarm();
             trial.await(
                     "the agent sees that it is cut off",
@@ -94,44 +96,44 @@ enum Fault {
                             .reasons()
                             .isEmpty());
             links.forEach(Link::restore);
-            trial.operation().awaitEnd();
+            trial.operation().awaitFinished();
         }
     },
 
     /** The operator cancels the restart while another agent waits for the lock. */
-    CANCELLED {
+    CANCELED {
         /** Only where there is something to undo. */
         @Override
-        boolean strikesAt(Point point) {
-            return point.beforeLastLook() && point.recorded();
+        boolean isApplicableAt(InjectionPoint point) {
+            return point.isBeforeRecheck() && point.hasDisruptionRecord();
         }
 
         @Override
-        Fate fate(Point point) {
-            return Fate.SPARED;
+        Expectation expectation(InjectionPoint point) {
+            return Expectation.NOT_STOPPED;
         }
 
         /** The next agent in the queue must not get the lock while the record still exists, or it would be refused. */
         @Override
-        void strike(Trial trial) {
-            Trial.Operation next = trial.restartOfRival().orElseThrow();
-            next.awaitEndOrWaitForLock();
+        void inject(FaultScenario trial) {
+            FaultScenario.SubmittedOperation next = trial.restartPeer().orElseThrow();
+            next.awaitFinishedOrQueued();
             trial.await("the restart is cancelled", () -> {
                 trial.target().client().cancelOperation(trial.operation().id());
                 return true;
             });
-            trial.points().releaseUntil(trial.point().word().replace("after", "before"));
+            trial.points().releaseUntil(trial.point().id().replace("after", "before"));
             trial.points().awaitReached();
             trial.await("it is known who holds the lock", () -> {
                 trial.require(
-                        trial.cluster().queues(trial.target()),
+                        trial.cluster().isInLockQueue(trial.target()),
                         "the lock was passed on before the restart that was cancelled was undone");
                 return true;
             });
             trial.points().disarm();
-            trial.operation().awaitEnd();
+            trial.operation().awaitFinished();
             trial.require(
-                    next.awaitEnd().state() == OperationState.SUCCEEDED,
+                    next.awaitFinished().state() == OperationState.SUCCEEDED,
                     "the next in the queue did not get its turn: " + next.view());
         }
     },
@@ -139,17 +141,17 @@ enum Fault {
     /** The target's etcd crashes. */
     LOCAL_ETCD_KILLED {
         @Override
-        boolean strikesAt(Point point) {
-            return point.stage() != Point.Stage.DOWN;
+        boolean isApplicableAt(InjectionPoint point) {
+            return point.stage() != InjectionPoint.Stage.DOWN;
         }
 
         /** After a crash there may be nothing left to stop. */
         @Override
-        Fate fate(Point point) {
+        Expectation expectation(InjectionPoint point) {
             return switch (point.stage()) {
-                case RUNNING -> Fate.SPARED;
-                case PAST_LAST_LOOK -> Fate.EITHER;
-                case DOWN, STARTED, VERIFIED -> Fate.RESTARTED;
+                case RUNNING -> Expectation.NOT_STOPPED;
+                case PAST_RECHECK -> Expectation.EITHER;
+                case DOWN, STARTED, VERIFIED -> Expectation.RESTARTED;
             };
         }
 
@@ -158,91 +160,91 @@ enum Fault {
          * operator.
          */
         @Override
-        void strike(Trial trial) {
+        void inject(FaultScenario trial) {
             trial.target().killEtcd(trial.observer());
             trial.points().disarm();
-            trial.operation().awaitEnd();
-            if (trial.point().beforeLastLook() || trial.point().stage() == Point.Stage.VERIFIED) {
+            trial.operation().awaitFinished();
+            if (trial.point().isBeforeRecheck() || trial.point().stage() == InjectionPoint.Stage.VERIFIED) {
                 trial.startMember(trial.target());
             }
         }
     },
 
     /** Another member's etcd crashes, and an operator starts it some time later. */
-    ANOTHER_MEMBER_CRASHES {
+    PEER_ETCD_KILLED {
         @Override
-        Fate fate(Point point) {
-            return point.beforeLastLook() ? Fate.SPARED : Fate.RESTARTED;
+        Expectation expectation(InjectionPoint point) {
+            return point.isBeforeRecheck() ? Expectation.NOT_STOPPED : Expectation.RESTARTED;
         }
 
         @Override
-        void strike(Trial trial) {
-            trial.rival().killEtcd(trial.observer());
+        void inject(FaultScenario trial) {
+            trial.peer().killEtcd(trial.observer());
             trial.points().disarm();
             // Without the rival's member there may be no quorum, and then the operation cannot end.
             trial.await(
                     "the operation ended, or has started its etcd again",
-                    () -> trial.operation().ended() || trial.runsAnotherEtcd());
-            trial.startMember(trial.rival());
-            trial.operation().awaitEnd();
+                    () -> trial.operation().isFinished() || trial.isEtcdRestarted());
+            trial.startMember(trial.peer());
+            trial.operation().awaitFinished();
         }
     },
 
     /** The target becomes the leader if it can; otherwise another member does. */
-    LEADER_MOVES {
+    LEADER_MOVED {
         @Override
-        Fate fate(Point point) {
-            return onlyForwardPastLastLook(point);
+        Expectation expectation(InjectionPoint point) {
+            return restartedIfPastRecheck(point);
         }
 
         @Override
-        void strike(Trial trial) {
+        void inject(FaultScenario trial) {
             // A member that was just started may not be able to lead yet.
-            boolean running = trial.point().compareTo(Point.ETCD_STOP_AFTER) < 0;
+            boolean running = trial.point().compareTo(InjectionPoint.ETCD_STOP_AFTER) < 0;
             trial.await("leadership has moved", () -> {
                 TestAgent leader = trial.cluster().agents().leaderByMetrics();
                 TestAgent next = running && leader != trial.target()
                         ? trial.target()
-                        : trial.others().stream()
-                                .filter(other -> other != leader)
+                        : trial.peers().stream()
+                                .filter(agent -> agent != leader)
                                 .findFirst()
                                 .orElseThrow();
                 trial.cluster().moveLeader(leader, next);
                 return next.isLeader();
             });
             trial.points().disarm();
-            trial.operation().awaitEnd();
+            trial.operation().awaitFinished();
         }
     };
 
     /** What must have happened to the target's etcd. */
-    enum Fate {
+    enum Expectation {
         /** No agent has stopped it. */
-        SPARED,
+        NOT_STOPPED,
         /** It was stopped once, and another run of it serves. */
         RESTARTED,
         /** Both are correct: it depends on what the agent sees first. */
         EITHER
     }
 
-    String word() {
+    String id() {
         return name().toLowerCase(Locale.ROOT).replace('_', '-');
     }
 
     /** Whether the fault makes a difference at that point. */
-    boolean strikesAt(Point point) {
+    boolean isApplicableAt(InjectionPoint point) {
         return true;
     }
 
-    abstract Fate fate(Point point);
+    abstract Expectation expectation(InjectionPoint point);
 
     /**
      * Causes the fault, lets the operation continue, and removes the fault. After that, the agents finish everything
      * without help from the test.
      */
-    abstract void strike(Trial trial);
+    abstract void inject(FaultScenario trial);
 
-    private static Fate onlyForwardPastLastLook(Point point) {
-        return point.beforeLastLook() ? Fate.EITHER : Fate.RESTARTED;
+    private static Expectation restartedIfPastRecheck(InjectionPoint point) {
+        return point.isBeforeRecheck() ? Expectation.EITHER : Expectation.RESTARTED;
     }
 }

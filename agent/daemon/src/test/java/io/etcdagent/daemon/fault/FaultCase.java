@@ -11,16 +11,16 @@ import java.util.Set;
  *
  * @param leader whether that member is the leader when the restart is requested
  */
-record FaultCase(Fault fault, Point point, boolean leader) {
+record FaultCase(Fault fault, InjectionPoint point, boolean leader) {
 
     /** Only a few, because the simulation tries many more. */
-    private static final int ROTATING = 2;
+    private static final int RANDOM_CASE_COUNT = 2;
 
     /**
      * The faults where they are worst, except those that other tests of agents or hosts have there. The simulation
      * tries them at any moment, with the shipped code.
      */
-    private static final Set<String> ALWAYS = Set.of(
+    private static final Set<String> FIXED_CASES = Set.of(
             "move-leader.after/leader-moves/leader",
             "record.after/agent-frozen-rival-down",
             "stop.after/cancelled",
@@ -33,43 +33,43 @@ record FaultCase(Fault fault, Point point, boolean leader) {
 
     /** Its name in the output and in {@code -Dfaults}. */
     String name() {
-        return point.word() + "/" + fault.word() + (leader ? "/leader" : "");
+        return point.id() + "/" + fault.id() + (leader ? "/leader" : "");
     }
 
     /**
      * The cases to try, in the order of the points.
      *
-     * @param which {@code some}, {@code all}, or the name of one
+     * @param selection {@code some}, {@code all}, or the name of one
      * @param seed chooses the part of {@code some} that varies; any text
      */
-    static List<FaultCase> chosen(String which, String seed) {
+    static List<FaultCase> select(String selection, String seed) {
         List<FaultCase> all = all();
-        if (which.equals("all")) {
+        if (selection.equals("all")) {
             return all;
         }
-        List<FaultCase> rotating = new ArrayList<>(all);
-        rotating.removeIf(each -> ALWAYS.contains(each.name()));
-        Collections.shuffle(rotating, new Random(seed.hashCode()));
-        Set<FaultCase> turn = Set.copyOf(rotating.subList(0, ROTATING));
-        List<FaultCase> chosen = all.stream()
-                .filter(each -> which.equals("some")
-                        ? ALWAYS.contains(each.name()) || turn.contains(each)
-                        : which.equals(each.name()))
+        List<FaultCase> candidates = new ArrayList<>(all);
+        candidates.removeIf(faultCase -> FIXED_CASES.contains(faultCase.name()));
+        Collections.shuffle(candidates, new Random(seed.hashCode()));
+        Set<FaultCase> randomCases = Set.copyOf(candidates.subList(0, RANDOM_CASE_COUNT));
+        List<FaultCase> selected = all.stream()
+                .filter(faultCase -> selection.equals("some")
+                        ? FIXED_CASES.contains(faultCase.name()) || randomCases.contains(faultCase)
+                        : selection.equals(faultCase.name()))
                 .toList();
-        if (chosen.isEmpty()) {
-            throw new IllegalArgumentException("faults=" + which + " is neither 'all' nor 'some' nor one of "
+        if (selected.isEmpty()) {
+            throw new IllegalArgumentException("faults=" + selection + " is neither 'all' nor 'some' nor one of "
                     + all.stream().map(FaultCase::name).toList());
         }
-        return chosen;
+        return selected;
     }
 
     private static List<FaultCase> all() {
         List<FaultCase> all = new ArrayList<>();
-        for (Point point : Point.values()) {
+        for (InjectionPoint point : InjectionPoint.values()) {
             for (Fault fault : Fault.values()) {
-                if (fault.strikesAt(point)) {
+                if (fault.isApplicableAt(point)) {
                     all.add(new FaultCase(fault, point, false));
-                    if (point == Point.MOVE_LEADER_AFTER || fault == Fault.LEADER_MOVES) {
+                    if (point == InjectionPoint.MOVE_LEADER_AFTER || fault == Fault.LEADER_MOVED) {
                         all.add(new FaultCase(fault, point, true));
                     }
                 }

@@ -24,13 +24,13 @@ import java.util.Map;
 final class FaultCluster implements AutoCloseable {
 
     /** How long the cluster may take for anything that it does by itself. */
-    static final Duration WITHIN = Duration.ofMinutes(1);
+    static final Duration TIMEOUT = Duration.ofMinutes(1);
 
     /** A step between stop and start that every agent has. */
-    static final String STEP = "step";
+    static final String HOOK = "step";
 
-    private static final Duration CALL = Duration.ofSeconds(10);
-    private static final Duration PER_MEMBER = Duration.ofSeconds(3);
+    private static final Duration CALL_TIMEOUT = Duration.ofSeconds(10);
+    private static final Duration ATTEMPT_TIMEOUT = Duration.ofSeconds(3);
 
     private final TestConnections connections = TestConnections.plain();
     private final TestAgents agents;
@@ -41,8 +41,9 @@ final class FaultCluster implements AutoCloseable {
         AgentProgram program =
                 new AgentProgram("io.etcdagent.daemon.AgentWithFaultPoints", Map.of("ETCD_AGENT_HEALTH_INTERVAL", "5"));
         agents = TestAgents.start(AgentsSetup.of(3).withLinks().withProgram(program));
-        agents.all().forEach(agent -> Commands.writeScript(agent.hookDirectory().resolve(STEP), "echo done"));
-        etcd = new EtcdFailover(() -> agents.all().stream().map(this::member).toList(), PER_MEMBER, System::nanoTime);
+        agents.all().forEach(agent -> Commands.writeScript(agent.hookDirectory().resolve(HOOK), "echo done"));
+        etcd = new EtcdFailover(
+                () -> agents.all().stream().map(this::member).toList(), ATTEMPT_TIMEOUT, System::nanoTime);
     }
 
     TestAgents agents() {
@@ -62,41 +63,41 @@ final class FaultCluster implements AutoCloseable {
     }
 
     void moveLeader(TestAgent from, TestAgent to) throws EtcdException {
-        member(from).moveLeader(member(to).status(CALL).memberId(), CALL);
+        member(from).moveLeader(member(to).status(CALL_TIMEOUT).memberId(), CALL_TIMEOUT);
     }
 
     /** Whether there is a disruption record. */
-    boolean disrupted() throws EtcdException {
-        return etcd.get("/etcd-agent/disruption", CALL).isPresent();
+    boolean hasDisruptionRecord() throws EtcdException {
+        return etcd.get("/etcd-agent/disruption", CALL_TIMEOUT).isPresent();
     }
 
     /** The holder of the restart lock, and everybody who waits for it. */
-    private List<KeyValue> queue() throws EtcdException {
-        return etcd.list("/etcd-agent/lock/restart/", CALL);
+    private List<KeyValue> lockQueue() throws EtcdException {
+        return etcd.list("/etcd-agent/lock/restart/", CALL_TIMEOUT);
     }
 
     /** Whether an agent holds the restart lock or waits for it. */
-    boolean queues(TestAgent agent) throws EtcdException {
-        return queue().stream().anyMatch(place -> isOf(agent, place));
+    boolean isInLockQueue(TestAgent agent) throws EtcdException {
+        return lockQueue().stream().anyMatch(lockKey -> isOwnedBy(agent, lockKey));
     }
 
-    private static boolean isOf(TestAgent agent, KeyValue place) {
-        return place.value().contains('"' + agent.name() + '"');
+    private static boolean isOwnedBy(TestAgent agent, KeyValue lockKey) {
+        return lockKey.value().contains('"' + agent.name() + '"');
     }
 
     /** Revokes an agent's lease of the restart lock, with the same effect as its expiry. */
     void revokeLock(TestAgent agent) {
-        Await.until(agent.name() + " loses the restart lock", WITHIN, () -> {
-            for (KeyValue place : queue()) {
-                if (isOf(agent, place)) {
-                    String lease = place.key().substring(place.key().lastIndexOf('/') + 1);
-                    etcd.call(CALL, (member, deadline) -> {
-                        member.revokeLease(new LeaseId(Long.parseUnsignedLong(lease, 16)), deadline);
+        Await.until(agent.name() + " loses the restart lock", TIMEOUT, () -> {
+            for (KeyValue lockKey : lockQueue()) {
+                if (isOwnedBy(agent, lockKey)) {
+                    String lease = lockKey.key().substring(lockKey.key().lastIndexOf('/') + 1);
+                    etcd.call(CALL_TIMEOUT, (member, timeout) -> {
+                        member.revokeLease(new LeaseId(Long.parseUnsignedLong(lease, 16)), timeout);
                         return lease;
                     });
                 }
             }
-            return !queues(agent);
+            return !isInLockQueue(agent);
         });
     }
 
@@ -104,15 +105,15 @@ final class FaultCluster implements AutoCloseable {
      * Waits until every member reads through a quorum, there is no record, the queue of the lock is empty, and every
      * agent accepts requests.
      */
-    void awaitNothingHeld() {
+    void awaitIdle() {
         for (TestAgent agent : all()) {
-            Await.until(agent.name() + " serves again", WITHIN, () -> {
-                member(agent).linearizableRead(PER_MEMBER);
+            Await.until(agent.name() + " serves again", TIMEOUT, () -> {
+                member(agent).linearizableRead(ATTEMPT_TIMEOUT);
                 return true;
             });
         }
-        Await.until("the disruption record is gone", WITHIN, () -> !disrupted());
-        Await.until("the queue of the restart lock is empty", WITHIN, this::queue, List::isEmpty);
+        Await.until("the disruption record is gone", TIMEOUT, () -> !hasDisruptionRecord());
+        Await.until("the queue of the restart lock is empty", TIMEOUT, this::lockQueue, List::isEmpty);
         for (TestAgent agent : all()) {
             agent.awaitReady();
         }

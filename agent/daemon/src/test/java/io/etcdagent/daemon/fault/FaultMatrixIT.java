@@ -29,36 +29,37 @@ import org.junit.jupiter.api.TestInstance;
 @TestInstance(TestInstance.Lifecycle.PER_CLASS)
 final class FaultMatrixIT {
 
-    private static final int LINES_OF_LOG = 60;
-    private static final Path TABLE = Path.of("target", "fault-matrix.txt");
+    private static final int MAX_LOG_LINES = 60;
+    private static final Path REPORT_FILE = Path.of("target", "fault-matrix.txt");
 
-    private final String which = System.getProperty("faults", "some");
+    private final String selection = System.getProperty("faults", "some");
     private final String seed = System.getProperty("faults.seed", "");
     private final List<String> outcomes = new ArrayList<>();
     private Optional<FaultCluster> cluster = Optional.empty();
 
     @TestFactory
-    Stream<DynamicTest> whateverBefallsAnAgentTheClusterIsSafe() {
-        return FaultCase.chosen(which, seed).stream()
-                .map(each -> DynamicTest.dynamicTest(each.name(), () -> holds(each)));
+    Stream<DynamicTest> restart_withInjectedFault_keepsClusterSafe() {
+        return FaultCase.select(selection, seed).stream()
+                .map(faultCase -> DynamicTest.dynamicTest(faultCase.name(), () -> runCase(faultCase)));
     }
 
-    private void holds(FaultCase of) {
-        FaultCluster healthy = cluster.orElseGet(FaultCluster::new);
-        cluster = Optional.of(healthy);
-        long begin = System.nanoTime();
-        boolean held = false;
+    private void runCase(FaultCase faultCase) {
+        FaultCluster currentCluster = cluster.orElseGet(FaultCluster::new);
+        cluster = Optional.of(currentCluster);
+        long startNanos = System.nanoTime();
+        boolean passed = false;
         try {
-            assertEquals(List.of(), Trial.violations(of, healthy));
-            held = true;
+            assertEquals(List.of(), FaultScenario.run(faultCase, currentCluster));
+            passed = true;
         } catch (AssertionError | RuntimeException e) {
-            throw new AssertionError("-Dfaults=" + of.name() + ": " + e.getMessage() + "\n" + logs(healthy), e);
+            throw new AssertionError(
+                    "-Dfaults=" + faultCase.name() + ": " + e.getMessage() + "\n" + logs(currentCluster), e);
         } finally {
-            Duration took = Duration.ofNanos(System.nanoTime() - begin);
-            outcomes.add((held ? "held    " : "FAILED  ") + took.toSeconds() + " s  " + of.name());
-            if (!held) {
+            Duration elapsed = Duration.ofNanos(System.nanoTime() - startNanos);
+            outcomes.add((passed ? "held    " : "FAILED  ") + elapsed.toSeconds() + " s  " + faultCase.name());
+            if (!passed) {
                 cluster = Optional.empty();
-                healthy.close();
+                currentCluster.close();
             }
         }
     }
@@ -70,14 +71,14 @@ final class FaultMatrixIT {
     private static String tail(TestAgent agent) {
         List<String> lines = agent.log().lines().toList();
         return agent.name() + " logged last:\n"
-                + String.join("\n", lines.subList(Math.max(0, lines.size() - LINES_OF_LOG), lines.size()));
+                + String.join("\n", lines.subList(Math.max(0, lines.size() - MAX_LOG_LINES), lines.size()));
     }
 
     @AfterAll
-    void writeTable() throws IOException {
+    void writeReport() throws IOException {
         cluster.ifPresent(FaultCluster::close);
-        String text = "fault matrix (" + which + ", seed '" + seed + "'):\n" + String.join("\n", outcomes) + "\n";
+        String text = "fault matrix (" + selection + ", seed '" + seed + "'):\n" + String.join("\n", outcomes) + "\n";
         System.out.println(text);
-        Files.writeString(TABLE, text);
+        Files.writeString(REPORT_FILE, text);
     }
 }

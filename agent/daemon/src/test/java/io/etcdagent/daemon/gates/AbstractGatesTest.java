@@ -4,7 +4,7 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import io.etcdagent.daemon.testing.SampleCluster;
+import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import java.util.List;
@@ -41,22 +41,22 @@ abstract class AbstractGatesTest {
     }
 
     /** A situation, and exactly the gates that it closes. */
-    record GateCase(SampleCluster cluster, String description, Set<GateId> failed) {
+    record GateCase(ClusterFixture cluster, String description, Set<GateId> failed) {
         @Override
         public String toString() {
             return description;
         }
     }
 
-    static GateCase passing(SampleCluster cluster, String description) {
+    static GateCase passing(ClusterFixture cluster, String description) {
         return new GateCase(cluster, description, Set.of());
     }
 
-    static GateCase failing(SampleCluster cluster, String description, String gates) {
+    static GateCase failing(ClusterFixture cluster, String description, String gates) {
         return new GateCase(cluster, description, Set.copyOf(ids(gates)));
     }
 
-    abstract List<GateView> check(SampleCluster cluster, Set<GateId> overrides);
+    abstract List<GateView> check(ClusterFixture cluster, Set<GateId> overrides);
 
     abstract Stream<GateCase> cases();
 
@@ -91,14 +91,14 @@ abstract class AbstractGatesTest {
     }
 
     /** For a situation in which all gates are closed that can be closed together, and an operator overrides all. */
-    void assertOverridden(Set<GateId> soft, SampleCluster cluster, Set<GateId> passing) {
+    void assertOverridden(Set<GateId> soft, ClusterFixture cluster, Set<GateId> passing) {
         List<GateView> results = check(cluster, Set.of(GateId.values()));
         assertEquals(new TreeSet<>(soft), select(results, GateView::overridden));
         assertEquals(new TreeSet<>(passing), select(results, gate -> gate.passed() && !gate.overridden()));
     }
 
     /** What operators read about a gate: part of its evidence, and parts of its remedy. */
-    void assertMessages(SampleCluster cluster, String gate, String evidence, String... remedy) {
+    void assertMessages(ClusterFixture cluster, String gate, String evidence, String... remedy) {
         GateView view = check(cluster, Set.of()).stream()
                 .filter(result -> result.name().equals(gate))
                 .findFirst()

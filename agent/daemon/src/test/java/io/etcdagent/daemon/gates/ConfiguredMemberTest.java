@@ -1,7 +1,7 @@
 package io.etcdagent.daemon.gates;
 
-import static io.etcdagent.daemon.testing.SampleCluster.id;
-import static io.etcdagent.daemon.testing.SampleCluster.peerUrl;
+import static io.etcdagent.daemon.testing.ClusterFixture.id;
+import static io.etcdagent.daemon.testing.ClusterFixture.peerUrl;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertInstanceOf;
 import static org.junit.jupiter.api.Assertions.assertNotEquals;
@@ -10,7 +10,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.MemberList;
-import io.etcdagent.daemon.testing.SampleCluster;
+import io.etcdagent.daemon.testing.ClusterFixture;
 import java.net.URI;
 import java.util.List;
 import java.util.Optional;
@@ -19,25 +19,25 @@ import org.junit.jupiter.api.Test;
 /** Which entry of the member list is this node's, and whether the member at its endpoint is another one. */
 class ConfiguredMemberTest {
 
-    private static final ConfiguredMember M1 = SampleCluster.configured("m1", Optional.of(id(1)), peerUrl(1));
-    private static final ConfiguredMember M1_WITHOUT_ID = SampleCluster.configured("m1", Optional.empty(), peerUrl(1));
+    private static final ConfiguredMember M1 = ClusterFixture.configured("m1", Optional.of(id(1)), peerUrl(1));
+    private static final ConfiguredMember M1_WITHOUT_ID = ClusterFixture.configured("m1", Optional.empty(), peerUrl(1));
 
-    private static final Member MEMBER_1 = SampleCluster.member(1, "m1", false);
-    private static final Member MEMBER_2 = SampleCluster.member(2, "m2", false);
+    private static final Member MEMBER_1 = ClusterFixture.member(1, "m1", false);
+    private static final Member MEMBER_2 = ClusterFixture.member(2, "m2", false);
 
     @Test
     void findIn_matchingPeerUrl_returnsEntry() {
         Optional<MemberId> lastKnownId = Optional.of(id(1));
         for (ConfiguredMember configured : List.of(M1, M1_WITHOUT_ID)) {
             assertListed(MEMBER_1, configured);
-            assertListed(SampleCluster.member(1, "", true), configured);
-            assertListed(SampleCluster.member(1, "", false), configured);
+            assertListed(ClusterFixture.member(1, "", true), configured);
+            assertListed(ClusterFixture.member(1, "", false), configured);
         }
-        assertListed(MEMBER_1, SampleCluster.configured("m1", Optional.of(id(7)), peerUrl(1)));
+        assertListed(MEMBER_1, ClusterFixture.configured("m1", Optional.of(id(7)), peerUrl(1)));
         Member multiUrl = new Member(id(1), "m1", List.of(peerUrl(1), peerUrl(8)), List.of(), false);
-        assertListed(multiUrl, SampleCluster.configured("m1", lastKnownId, peerUrl(9), peerUrl(1)));
+        assertListed(multiUrl, ClusterFixture.configured("m1", lastKnownId, peerUrl(9), peerUrl(1)));
         Member upperCase = new Member(id(1), "m1", List.of(URI.create("http://ETCD-1.test:2380")), List.of(), false);
-        assertListed(upperCase, SampleCluster.configured("m1", lastKnownId, URI.create("http://etcd-1.test:2380")));
+        assertListed(upperCase, ClusterFixture.configured("m1", lastKnownId, URI.create("http://etcd-1.test:2380")));
     }
 
     private static void assertListed(Member entry, ConfiguredMember configured) {
@@ -56,10 +56,10 @@ class ConfiguredMemberTest {
                 "etcdctl member add m1 --learner --peer-urls=http://127.0.0.1:2380",
                 M1_WITHOUT_ID,
                 MEMBER_2);
-        Member otherName = SampleCluster.member(1, "m8", false);
+        Member otherName = ClusterFixture.member(1, "m8", false);
         assertAmbiguous("m8 (8000000000000001)", "ETCD_NAME", M1, MEMBER_2, otherName);
         assertAmbiguous("is configured with the name m1", "ETCD_NAME", M1, MEMBER_2, otherName);
-        Member otherUrl = SampleCluster.member(7, "m1", false);
+        Member otherUrl = ClusterFixture.member(7, "m1", false);
         assertAmbiguous("m1 (8000000000000007)", "member update 8000000000000007", M1_WITHOUT_ID, MEMBER_2, otherUrl);
         assertAmbiguous("http://127.0.0.7:2380", "member update 8000000000000007", M1_WITHOUT_ID, MEMBER_2, otherUrl);
         Member moved = new Member(id(1), "m8", List.of(peerUrl(8)), List.of(), false);
@@ -67,7 +67,7 @@ class ConfiguredMemberTest {
         assertAmbiguous(
                 "belong to several members: m1 (8000000000000001), m2 (8000000000000002)",
                 "",
-                SampleCluster.configured("m1", Optional.of(id(1)), peerUrl(1), peerUrl(2)),
+                ClusterFixture.configured("m1", Optional.of(id(1)), peerUrl(1), peerUrl(2)),
                 MEMBER_1,
                 MEMBER_2);
     }
@@ -75,7 +75,7 @@ class ConfiguredMemberTest {
     /** Its disk is new, and the cluster was rebuilt without it. */
     @Test
     void withFallbackId_unknownUnlistedMember_derivesUniqueId() {
-        ConfiguredMember m3 = SampleCluster.configured("m3", Optional.empty(), peerUrl(3));
+        ConfiguredMember m3 = ClusterFixture.configured("m3", Optional.empty(), peerUrl(3));
         Optional<MemberList> rebuilt = Optional.of(list(MEMBER_2));
 
         MemberId id = M1_WITHOUT_ID.withFallbackId(rebuilt).lastKnownId().orElseThrow();
@@ -100,30 +100,30 @@ class ConfiguredMemberTest {
 
     @Test
     void findMismatchedEntry_otherMemberAtEndpoint_returnsEntry() {
-        SampleCluster cluster = SampleCluster.of(3).local(Optional.of(id(2)));
+        ClusterFixture cluster = ClusterFixture.of(3).local(Optional.of(id(2)));
 
         assertEquals(Optional.of(MEMBER_1), M1.findMismatchedEntry(cluster.cluster()));
         assertEquals(
-                Optional.empty(), M1.findMismatchedEntry(SampleCluster.of(3).cluster()));
+                Optional.empty(), M1.findMismatchedEntry(ClusterFixture.of(3).cluster()));
     }
 
     @Test
     void findMismatchedEntry_renamedMember_returnsEmpty() {
-        ConfiguredMember renamed = SampleCluster.configured("new", Optional.of(id(1)), peerUrl(1));
+        ConfiguredMember renamed = ClusterFixture.configured("new", Optional.of(id(1)), peerUrl(1));
 
         assertEquals(
                 Optional.empty(),
-                renamed.findMismatchedEntry(SampleCluster.of(3).cluster()));
+                renamed.findMismatchedEntry(ClusterFixture.of(3).cluster()));
     }
 
     /** A copied file may have the name of another host. */
     @Test
     void findMismatchedEntry_matchingPeerUrl_ignoresName() {
-        ConfiguredMember misnamed = SampleCluster.configured("m3", Optional.of(id(1)), peerUrl(1));
+        ConfiguredMember misnamed = ClusterFixture.configured("m3", Optional.of(id(1)), peerUrl(1));
 
         assertEquals(
                 Optional.empty(),
-                misnamed.findMismatchedEntry(SampleCluster.of(3).cluster()));
+                misnamed.findMismatchedEntry(ClusterFixture.of(3).cluster()));
     }
 
     @Test
@@ -131,13 +131,13 @@ class ConfiguredMemberTest {
         assertEquals(
                 Optional.empty(),
                 M1.findMismatchedEntry(
-                        SampleCluster.of(3).local(Optional.empty()).cluster()));
+                        ClusterFixture.of(3).local(Optional.empty()).cluster()));
         assertEquals(
                 Optional.empty(),
-                M1.findMismatchedEntry(SampleCluster.of(3).noList().cluster()));
+                M1.findMismatchedEntry(ClusterFixture.of(3).noMemberList().cluster()));
     }
 
     private static MemberList list(Member... members) {
-        return new MemberList(SampleCluster.CLUSTER, List.of(members));
+        return new MemberList(ClusterFixture.CLUSTER_ID, List.of(members));
     }
 }

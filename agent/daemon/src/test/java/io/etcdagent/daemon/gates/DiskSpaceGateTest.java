@@ -1,12 +1,12 @@
 package io.etcdagent.daemon.gates;
 
-import static io.etcdagent.daemon.testing.SampleCluster.id;
+import static io.etcdagent.daemon.testing.ClusterFixture.id;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.cluster.ClusterView;
-import io.etcdagent.daemon.testing.SampleCluster;
+import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.protocol.FileSize;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
@@ -32,7 +32,7 @@ class DiskSpaceGateTest {
     })
     void check_knownShortage_cannotBeOverridden(long size, long inUse, long free, boolean passes) {
         ClusterView cluster =
-                SampleCluster.of(3).backend(1, size * MIB, inUse * MIB).cluster();
+                ClusterFixture.of(3).dbSize(1, size * MIB, inUse * MIB).cluster();
         OptionalLong freeBytes = OptionalLong.of(free * MIB);
 
         assertEquals(
@@ -47,7 +47,7 @@ class DiskSpaceGateTest {
     @Test
     void check_shortage_reportsMissingBytes() {
         ClusterView cluster =
-                SampleCluster.of(3).backend(1, 100 * MIB, 100 * MIB).cluster();
+                ClusterFixture.of(3).dbSize(1, 100 * MIB, 100 * MIB).cluster();
 
         GateView gate = DiskSpaceGate.checkLocalMember(cluster, OptionalLong.of(74 * MIB), Set.of());
 
@@ -56,7 +56,7 @@ class DiskSpaceGateTest {
 
     @Test
     void check_unknownFreeSpace_failsUnlessOverridden() {
-        ClusterView cluster = SampleCluster.of(3).cluster();
+        ClusterView cluster = ClusterFixture.of(3).cluster();
         OptionalLong unknown = OptionalLong.empty();
 
         assertFalse(DiskSpaceGate.checkLocalMember(cluster, unknown, Set.of()).passed());

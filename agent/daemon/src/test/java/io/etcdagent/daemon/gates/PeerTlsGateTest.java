@@ -5,7 +5,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.etcd.TlsFailure;
-import io.etcdagent.daemon.testing.SampleCluster;
+import io.etcdagent.daemon.testing.ClusterFixture;
 import java.util.Map;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
@@ -15,9 +15,9 @@ class PeerTlsGateTest {
     @ParameterizedTest
     @EnumSource(TlsFailure.class)
     void check_failedPeerHandshake_fails(TlsFailure failure) {
-        ClusterView healthy = SampleCluster.of(3).cluster();
+        ClusterView healthy = ClusterFixture.of(3).cluster();
         ClusterView rejected = healthy.withNewConnections(
-                healthy.observations(), Map.of(SampleCluster.member(2, "m2", false), failure));
+                healthy.observations(), Map.of(ClusterFixture.member(2, "m2", false), failure));
 
         assertTrue(PeerTlsGate.check(healthy, "etcd.service").passed());
         assertFalse(PeerTlsGate.check(rejected, "etcd.service").passed());

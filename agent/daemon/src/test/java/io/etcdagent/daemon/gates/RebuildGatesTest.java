@@ -3,7 +3,7 @@ package io.etcdagent.daemon.gates;
 import static io.etcdagent.daemon.cluster.Liveness.ALIVE;
 import static io.etcdagent.daemon.cluster.Liveness.DEAD;
 import static io.etcdagent.daemon.cluster.Liveness.UNKNOWN;
-import static io.etcdagent.daemon.testing.SampleCluster.id;
+import static io.etcdagent.daemon.testing.ClusterFixture.id;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertNull;
 import static org.junit.jupiter.api.Assertions.assertTrue;
@@ -18,7 +18,7 @@ import io.etcdagent.daemon.gates.RebuildGates.LocalState;
 import io.etcdagent.daemon.gates.RebuildGates.Peer;
 import io.etcdagent.daemon.gates.RebuildGates.RebuildContext;
 import io.etcdagent.daemon.gates.RebuildGates.WalState;
-import io.etcdagent.daemon.testing.SampleCluster;
+import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.GateView.RetryOption;
@@ -33,8 +33,8 @@ import org.junit.jupiter.api.Test;
 /** Each test changes one thing about a survivor with the newest data, whose two peers are dead. */
 class RebuildGatesTest {
 
-    private SampleCluster cluster =
-            SampleCluster.of(3).readFails(1).silent(2).silent(3).listAge(Duration.ofMinutes(5));
+    private ClusterFixture cluster =
+            ClusterFixture.of(3).readFails(1).unreachable(2).unreachable(3).listAge(Duration.ofMinutes(5));
     private Optional<String> otherClusters = Optional.empty();
     private List<Peer> peers = List.of(unresponsive(DEAD), unresponsive(DEAD));
     private LocalState local = new LocalState(true, OptionalLong.of(41));
@@ -57,7 +57,7 @@ class RebuildGatesTest {
 
     private List<GateView> failed(Set<GateId> overrides) {
         RebuildContext context = new RebuildContext(
-                cluster.seen(),
+                cluster.observation(),
                 otherClusters,
                 peers,
                 local,
@@ -66,7 +66,7 @@ class RebuildGatesTest {
                 wal,
                 corruption,
                 confirmation,
-                SampleCluster.BY_HAND);
+                ClusterFixture.MANUAL_COMMANDS);
         Set<GateId> allOverrides = new HashSet<>(overrides);
         if (lossConfirmed) {
             allOverrides.add(GateId.MEMBERS_LOST);
@@ -93,7 +93,12 @@ class RebuildGatesTest {
     }
 
     private void useFiveMembers(Peer survivor) {
-        cluster = SampleCluster.of(5).readFails(1).silent(2).silent(3).silent(4).silent(5);
+        cluster = ClusterFixture.of(5)
+                .readFails(1)
+                .unreachable(2)
+                .unreachable(3)
+                .unreachable(4)
+                .unreachable(5);
         peers = List.of(survivor, unresponsive(DEAD), unresponsive(DEAD), unresponsive(DEAD));
     }
 
@@ -106,7 +111,7 @@ class RebuildGatesTest {
 
     @Test
     void noQuorum_clusterHasQuorum_fails() {
-        cluster = SampleCluster.lost(3);
+        cluster = ClusterFixture.withFailedLocalMember(3);
 
         assertNull(assertHardFailure(GateId.NO_QUORUM).retryWith());
     }
@@ -121,7 +126,7 @@ class RebuildGatesTest {
         local = new LocalState(false, OptionalLong.empty());
         assertHardFailure(GateId.NO_QUORUM);
 
-        cluster = SampleCluster.of(3).noList();
+        cluster = ClusterFixture.of(3).noMemberList();
         assertHardFailure(GateId.NO_QUORUM);
     }
 
@@ -152,7 +157,7 @@ class RebuildGatesTest {
         lossConfirmed = false;
         assertSuggestsOverride(GateId.MEMBERS_LOST);
 
-        cluster = SampleCluster.of(3).noList();
+        cluster = ClusterFixture.of(3).noMemberList();
         assertSuggestsOverride(GateId.MEMBERS_LOST);
     }
 
@@ -200,7 +205,7 @@ class RebuildGatesTest {
         otherClusters = Optional.of("cluster 1f at http://127.0.0.2:2379");
 
         assertTrue(String.valueOf(assertHardFailure(GateId.NO_QUORUM).remedy())
-                .endsWith(OtherClusters.joinCommand(SampleCluster.BY_HAND.unit())));
+                .endsWith(OtherClusters.joinCommand(ClusterFixture.MANUAL_COMMANDS.unit())));
     }
 
     @Test

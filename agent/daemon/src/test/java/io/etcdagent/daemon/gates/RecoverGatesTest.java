@@ -1,8 +1,8 @@
 package io.etcdagent.daemon.gates;
 
-import static io.etcdagent.daemon.testing.SampleCluster.configured;
-import static io.etcdagent.daemon.testing.SampleCluster.id;
-import static io.etcdagent.daemon.testing.SampleCluster.peerUrl;
+import static io.etcdagent.daemon.testing.ClusterFixture.configured;
+import static io.etcdagent.daemon.testing.ClusterFixture.id;
+import static io.etcdagent.daemon.testing.ClusterFixture.peerUrl;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
 import io.etcdagent.daemon.cluster.Liveness;
@@ -12,7 +12,7 @@ import io.etcdagent.daemon.gates.RecoverGates.DataState;
 import io.etcdagent.daemon.gates.RecoverGates.FailureCause;
 import io.etcdagent.daemon.gates.StopGates.LockState;
 import io.etcdagent.daemon.gates.StopGates.RecordState;
-import io.etcdagent.daemon.testing.SampleCluster;
+import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.daemon.unit.UnitState;
 import io.etcdagent.daemon.unit.UnitState.ActiveState;
 import io.etcdagent.protocol.GateId;
@@ -45,8 +45,8 @@ class RecoverGatesTest extends AbstractGatesTest {
                 + " data-directory disk-space data-unusable");
     }
 
-    private static SampleCluster lost() {
-        return SampleCluster.lost(3);
+    private static ClusterFixture lost() {
+        return ClusterFixture.withFailedLocalMember(3);
     }
 
     private static Optional<UnitState> unit(ActiveState state, int restarts) {
@@ -73,18 +73,18 @@ class RecoverGatesTest extends AbstractGatesTest {
         return Stream.of(
                 failing(lost().unit(Optional.empty()), "the unit's state is missing", "unit-known member-dead"),
                 failing(
-                        lost().unit(Optional.of(SampleCluster.unit(ActiveState.UNKNOWN, Optional.empty()))),
+                        lost().unit(Optional.of(ClusterFixture.unit(ActiveState.UNKNOWN, Optional.empty()))),
                         "the unit's state is a word of a later systemd",
                         "unit-known"),
-                failing(lost().noList(), "the member list is missing", "cluster-reachable " + UNIDENTIFIED_GATES),
+                failing(lost().noMemberList(), "the member list is missing", "cluster-reachable " + UNIDENTIFIED_GATES),
                 failing(lost().listAge(Duration.ofMillis(1)), "the member list is remembered", "cluster-reachable"),
                 failing(lost().configured(Optional.empty()), "how etcd is configured is not known", UNIDENTIFIED_GATES),
                 failing(lost().configured(withoutUrl), "etcd is configured without a peer URL", UNIDENTIFIED_GATES),
-                failing(lost().notAsked(3), "another member was not asked", QUORUM_GATE),
-                failing(lost().silent(3), "another member gave no status", QUORUM_GATE),
+                failing(lost().notProbed(3), "another member was not asked", QUORUM_GATE),
+                failing(lost().unreachable(3), "another member gave no status", QUORUM_GATE),
                 failing(lost().readFails(3), "another member gave no linearizable read", QUORUM_GATE),
-                failing(lost().namesLeader(3, MemberId.NONE), "another member knows no leader", "one-leader"),
-                failing(lost().alarmsUnread(), "the alarms are missing", "no-alarm"),
+                failing(lost().reportsLeader(3, MemberId.NONE), "another member knows no leader", "one-leader"),
+                failing(lost().alarmsUnavailable(), "the alarms are missing", "no-alarm"),
                 failing(lost().lock(new LockState.Unknown("timed out")), "the lock is unknown", "lock-held"),
                 failing(
                         lost().record(new RecordState.Unknown("timed out")),
@@ -107,23 +107,26 @@ class RecoverGatesTest extends AbstractGatesTest {
         Optional<UnitState> running = unit(ActiveState.ACTIVE, 0);
         return Stream.of(
                 passing(lost(), "one of three is lost"),
-                passing(SampleCluster.lost(5), "one of five is lost"),
+                passing(ClusterFixture.withFailedLocalMember(5), "one of five is lost"),
                 passing(lost().unit(down), "its unit is down"),
                 passing(lost().unit(unit(ActiveState.ACTIVE, 3)), "its unit is started again and again"),
                 failing(
-                        lost().silent(1, Liveness.ALIVE).unit(unit(ActiveState.ACTIVE, 3)),
+                        lost().unreachable(1, Liveness.ALIVE).unit(unit(ActiveState.ACTIVE, 3)),
                         "it was restarted once, and rejects the agent",
                         "member-dead"),
                 failing(
-                        lost().silent(1, Liveness.UNKNOWN).unit(unit(ActiveState.ACTIVE, 3)),
+                        lost().unreachable(1, Liveness.UNKNOWN).unit(unit(ActiveState.ACTIVE, 3)),
                         "it was restarted once, and cannot be reached",
                         "member-dead"),
-                failing(lost().silent(1, Liveness.ALIVE).unit(down), "it listens, outside its unit", "member-dead"),
+                failing(
+                        lost().unreachable(1, Liveness.ALIVE).unit(down),
+                        "it listens, outside its unit",
+                        "member-dead"),
                 passing(
-                        lost().silent(1, Liveness.UNKNOWN).unit(down),
+                        lost().unreachable(1, Liveness.UNKNOWN).unit(down),
                         "its unit is down, and a firewall drops packets"),
-                failing(lost().alive(1), "it answers", "member-dead"),
-                failing(lost().alive(1).unit(down), "it answers, although its unit is down", "member-dead"),
+                failing(lost().reachable(1), "it answers", "member-dead"),
+                failing(lost().reachable(1).unit(down), "it answers, although its unit is down", "member-dead"),
                 failing(lost().unit(running), "it does not answer, and its etcd just runs", "member-dead"),
                 failing(lost().removed(1).unit(running), "it was removed, and its etcd just runs", "member-dead"));
     }
@@ -147,24 +150,29 @@ class RecoverGatesTest extends AbstractGatesTest {
     }
 
     private static Stream<GateCase> peerCases() {
-        SampleCluster voterAndLearner = SampleCluster.lost(2).learner(3);
+        ClusterFixture voterAndLearner = ClusterFixture.withFailedLocalMember(2).learner(3);
         return Stream.of(
-                failing(lost().silent(3), "a second of three is dead", QUORUM_GATE),
-                passing(SampleCluster.lost(5).silent(3), "a second of five is dead"),
-                passing(SampleCluster.lost(5).removed(3), "the second of five has been removed"),
-                passing(SampleCluster.lost(7).silent(3).silent(4, Liveness.UNKNOWN), "three of seven are down"),
-                failing(SampleCluster.lost(5).silent(3).silent(4), "three of five are dead", QUORUM_GATE),
-                failing(SampleCluster.lost(4).silent(3), "two of four are dead", QUORUM_GATE),
+                failing(lost().unreachable(3), "a second of three is dead", QUORUM_GATE),
+                passing(ClusterFixture.withFailedLocalMember(5).unreachable(3), "a second of five is dead"),
+                passing(ClusterFixture.withFailedLocalMember(5).removed(3), "the second of five has been removed"),
+                passing(
+                        ClusterFixture.withFailedLocalMember(7).unreachable(3).unreachable(4, Liveness.UNKNOWN),
+                        "three of seven are down"),
                 failing(
-                        SampleCluster.lost(5).silent(3).rolledBack(4),
+                        ClusterFixture.withFailedLocalMember(5).unreachable(3).unreachable(4),
+                        "three of five are dead",
+                        QUORUM_GATE),
+                failing(ClusterFixture.withFailedLocalMember(4).unreachable(3), "two of four are dead", QUORUM_GATE),
+                failing(
+                        ClusterFixture.withFailedLocalMember(5).unreachable(3).rolledBack(4),
                         "of five, a third went back in time",
                         QUORUM_GATE),
                 failing(
-                        lost().silent(2).silent(3).listAge(Duration.ofMinutes(5)),
+                        lost().unreachable(2).unreachable(3).listAge(Duration.ofMinutes(5)),
                         "nobody answers",
                         "cluster-reachable one-leader " + QUORUM_GATE),
                 failing(lost().rolledBack(3), "another member went back in time, too", QUORUM_GATE),
-                passing(SampleCluster.lost(5).rolledBack(3), "one of four others went back in time"),
+                passing(ClusterFixture.withFailedLocalMember(5).rolledBack(3), "one of four others went back in time"),
                 passing(lost().rolledBack(1), "it is known of the dead one that it went back in time"),
                 failing(lost().lostWrites("Writes are lost."), "the cluster has lost writes", QUORUM_GATE),
                 failing(lost().inCluster(3, OTHER_CLUSTER), "another member runs in another cluster", QUORUM_GATE),
@@ -172,23 +180,25 @@ class RecoverGatesTest extends AbstractGatesTest {
                         lost().servedBy(id(9), OTHER_CLUSTER),
                         "one of another cluster answers here",
                         "cluster-reachable"),
-                failing(lost().answeredBy(3, id(2)), "another member answers at the URL of another", QUORUM_GATE),
+                failing(lost().reportsMemberId(3, id(2)), "another member answers at the URL of another", QUORUM_GATE),
                 failing(lost().learner(4), "a learner catches up", "no-learner-joining"),
                 failing(lost().unstarted(4, true), "a learner was added and has not joined", "no-learner-joining"),
                 failing(lost().unstarted(4, false), "a voter has not joined", "no-learner-joining " + QUORUM_GATE),
                 failing(
-                        lost().removed(1).unstarted(1, false).silent(3),
+                        lost().removed(1).unstarted(1, false).unreachable(3),
                         "an earlier attempt added a voter, and no quorum stands without it",
                         QUORUM_GATE),
                 failing(lost().alarm(2, "NOSPACE"), "an alarm stands", "no-alarm"),
-                failing(lost().namesLeader(3, id(3)), "the others name two leaders", "one-leader"),
+                failing(lost().reportsLeader(3, id(3)), "the others name two leaders", "one-leader"),
                 failing(
-                        lost().namesLeader(2, id(1)).namesLeader(3, id(1)),
+                        lost().reportsLeader(2, id(1)).reportsLeader(3, id(1)),
                         "the others still name the dead one",
                         "one-leader"),
-                failing(SampleCluster.lost(1), "a single member", "quorum-without-me one-leader"),
-                failing(SampleCluster.lost(2), "two members", "quorum-without-me"),
-                passing(SampleCluster.lost(2).removed(1), "the other member is alone, as after a rebuild"),
+                failing(ClusterFixture.withFailedLocalMember(1), "a single member", "quorum-without-me one-leader"),
+                failing(ClusterFixture.withFailedLocalMember(2), "two members", "quorum-without-me"),
+                passing(
+                        ClusterFixture.withFailedLocalMember(2).removed(1),
+                        "the other member is alone, as after a rebuild"),
                 failing(
                         voterAndLearner,
                         "one voter and a learner: a learner gives no quorum",
@@ -197,7 +207,7 @@ class RecoverGatesTest extends AbstractGatesTest {
 
     private static Stream<GateCase> hostCases() {
         return Stream.of(
-                failing(lost().joinObstacle("it says new"), "the unit does not take how to join", "join-settings"),
+                failing(lost().joinBlocker("it says new"), "the unit does not take how to join", "join-settings"),
                 failing(lost().data(MOUNT_POINT), "the data directory cannot be renamed", "data-directory disk-space"),
                 passing(lost().data(movableData(GIB, GIB, GIB, GIB)), "there is just room enough"),
                 failing(
@@ -212,8 +222,8 @@ class RecoverGatesTest extends AbstractGatesTest {
     }
 
     @Override
-    List<GateView> check(SampleCluster cluster, Set<GateId> overrides) {
-        return Gate.check(RecoverGates.GATES, cluster.recover(), overrides);
+    List<GateView> check(ClusterFixture cluster, Set<GateId> overrides) {
+        return Gate.check(RecoverGates.GATES, cluster.recoverContext(), overrides);
     }
 
     @Override
@@ -224,17 +234,17 @@ class RecoverGatesTest extends AbstractGatesTest {
     @Test
     void check_allOverridden_onlySoftGatesPass() {
         Set<GateId> soft = Set.of(GateId.NO_ALARM, GateId.DATA_UNUSABLE);
-        SampleCluster allFailing = SampleCluster.lost(2)
-                .alive(1)
+        ClusterFixture allFailing = ClusterFixture.withFailedLocalMember(2)
+                .reachable(1)
                 .unit(Optional.empty())
                 .unstarted(4, true)
                 .alarm(2, "NOSPACE")
                 .listAge(STALE_AGE)
-                .namesLeader(2, MemberId.NONE)
+                .reportsLeader(2, MemberId.NONE)
                 .readFails(2)
                 .lock(new LockState.Unknown("timed out"))
                 .record(new RecordState.Unknown("timed out"))
-                .joinObstacle("it says new")
+                .joinBlocker("it says new")
                 .data(MOUNT_POINT)
                 .cause(UNKNOWN_CAUSE);
         assertEquals(soft, Gate.overridable(RecoverGates.GATES));
@@ -260,9 +270,10 @@ class RecoverGatesTest extends AbstractGatesTest {
                 "It is unclear which member belongs to this node: " + m1,
                 "etcdctl member update 8000000000000001");
         assertMessages(
-                lost().alive(1),
+                lost().reachable(1),
                 "member-dead",
-                m1 + " is alive: it answers, and has applied " + SampleCluster.COMMITTED + " entries of the raft log.",
+                m1 + " is alive: it answers, and has applied " + ClusterFixture.COMMIT_INDEX
+                        + " entries of the raft log.",
                 "systemctl stop etcd-main.service");
         assertMessages(
                 lost().cause(DISK_FULL),
@@ -279,19 +290,19 @@ class RecoverGatesTest extends AbstractGatesTest {
     @Test
     void messages_smallCluster_describeDataLossRisk() {
         assertMessages(
-                SampleCluster.lost(1),
+                ClusterFixture.withFailedLocalMember(1),
                 "quorum-without-me",
                 "This member is the whole cluster: there is no other copy of the data to recover it from.",
                 "which loses every later write",
                 "etcd-agentctl rebuild --backup FILE");
         assertMessages(
-                SampleCluster.lost(2),
+                ClusterFixture.withFailedLocalMember(2),
                 "quorum-without-me",
                 "m2 (8000000000000002), has no quorum by itself",
                 "on the host of the other one: etcd-agentctl rebuild");
         // That voter alone is the quorum that adds this node.
         assertMessages(
-                SampleCluster.lost(2).removed(1),
+                ClusterFixture.withFailedLocalMember(2).removed(1),
                 "quorum-without-me",
                 "The cluster has one voter, m2 (8000000000000002), as after a rebuild. With this node it has two, and"
                         + " needs both until a third one joins.");
@@ -301,7 +312,7 @@ class RecoverGatesTest extends AbstractGatesTest {
     void messages_describeBlockingPeers() {
         String m3 = "m3 (8000000000000003)";
         assertMessages(
-                lost().silent(3), "quorum-without-me", m3 + " is unreachable: refused.", "etcd-agentctl diagnose");
+                lost().unreachable(3), "quorum-without-me", m3 + " is unreachable: refused.", "etcd-agentctl diagnose");
         assertMessages(lost().rolledBack(3), "quorum-without-me", m3 + " was rolled back");
         assertMessages(
                 lost().listAge(Duration.ofMinutes(5)),
@@ -310,12 +321,12 @@ class RecoverGatesTest extends AbstractGatesTest {
                 "no member can be removed or added",
                 "etcd-agentctl diagnose");
         assertMessages(
-                SampleCluster.lost(5).silent(3).silent(4),
+                ClusterFixture.withFailedLocalMember(5).unreachable(3).unreachable(4),
                 "quorum-without-me",
                 "2 healthy without this member (m2 (8000000000000002), m5 (8000000000000005)), 3 of 5 voters needed");
-        SampleCluster otherCluster = lost().servedBy(id(9), OTHER_CLUSTER);
+        ClusterFixture otherCluster = lost().servedBy(id(9), OTHER_CLUSTER);
         assertMessages(otherCluster, "cluster-reachable", "of cluster bad");
-        assertMessages(otherCluster, "cluster-reachable", SampleCluster.CLUSTER.hex());
+        assertMessages(otherCluster, "cluster-reachable", ClusterFixture.CLUSTER_ID.hex());
         assertMessages(
                 lost().unstarted(4, true),
                 "no-learner-joining",
@@ -326,7 +337,7 @@ class RecoverGatesTest extends AbstractGatesTest {
     @Test
     void messages_describeHostProblems() {
         assertMessages(
-                lost().joinObstacle("its command line says new"),
+                lost().joinBlocker("its command line says new"),
                 "join-settings",
                 "This node's etcd cannot be told how to join: its command line says new.",
                 "ETCD_INITIAL_CLUSTER_STATE");

@@ -1,14 +1,14 @@
 package io.etcdagent.daemon.gates;
 
-import static io.etcdagent.daemon.testing.SampleCluster.COMMITTED;
-import static io.etcdagent.daemon.testing.SampleCluster.id;
+import static io.etcdagent.daemon.testing.ClusterFixture.COMMIT_INDEX;
+import static io.etcdagent.daemon.testing.ClusterFixture.id;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.etcd.MemberId;
-import io.etcdagent.daemon.testing.SampleCluster;
+import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.daemon.unit.UnitState;
 import io.etcdagent.daemon.unit.UnitState.ActiveState;
 import io.etcdagent.protocol.GateId;
@@ -33,26 +33,26 @@ class StartGatesTest extends AbstractGatesTest {
     }
 
     /** m1 is back, and m2 leads. */
-    private static SampleCluster restarted() {
-        return SampleCluster.led(3, 2);
+    private static ClusterFixture restarted() {
+        return ClusterFixture.withLeader(3, 2);
     }
 
     private static Optional<UnitState> unit(ActiveState state, String... invocationId) {
-        return Optional.of(SampleCluster.unit(state, Stream.of(invocationId).findFirst()));
+        return Optional.of(ClusterFixture.unit(state, Stream.of(invocationId).findFirst()));
     }
 
     static Stream<GateCase> missingEvidenceCases() {
         return Stream.of(
                 failing(restarted().unit(Optional.empty()), "the unit's state is missing", INACTIVE_GATES),
                 failing(restarted().unit(unit(ActiveState.ACTIVE)), "the invocation is missing", "restarted"),
-                failing(restarted().noList(), "the member list is missing", UNREACHABLE_GATES),
+                failing(restarted().noMemberList(), "the member list is missing", UNREACHABLE_GATES),
                 failing(restarted().local(Optional.empty()), "the local member is unknown", "same-member"),
-                failing(restarted().notAsked(1), "the local member was not asked", UNREACHABLE_GATES),
-                failing(restarted().silent(1), "the local member gave no status", UNREACHABLE_GATES),
+                failing(restarted().notProbed(1), "the local member was not asked", UNREACHABLE_GATES),
+                failing(restarted().unreachable(1), "the local member gave no status", UNREACHABLE_GATES),
                 failing(restarted().readFails(1), "the local member gave no read", "local-linearizable-read"),
-                failing(restarted().namesLeader(2, MemberId.NONE), "no leader told its index", "applied-caught-up"),
+                failing(restarted().reportsLeader(2, MemberId.NONE), "no leader told its index", "applied-caught-up"),
                 failing(restarted().committed(0), "the leader's index is a zero", "applied-caught-up"),
-                failing(restarted().alarmsUnread(), "the alarms are missing", "no-alarm"));
+                failing(restarted().alarmsUnavailable(), "the alarms are missing", "no-alarm"));
     }
 
     static Stream<GateCase> table() {
@@ -60,7 +60,7 @@ class StartGatesTest extends AbstractGatesTest {
                 missingEvidenceCases(),
                 Stream.of(
                         passing(restarted(), "all is well"),
-                        passing(restarted().silent(3), "another member is down"),
+                        passing(restarted().unreachable(3), "another member is down"),
                         failing(restarted().unit(unit(ActiveState.FAILED)), "the unit failed", INACTIVE_GATES),
                         failing(
                                 restarted().unit(unit(ActiveState.ACTIVE, "run-1")),
@@ -68,7 +68,7 @@ class StartGatesTest extends AbstractGatesTest {
                                 "restarted"),
                         failing(restarted().local(Optional.of(id(9))), "another member came up", "same-member"),
                         failing(
-                                restarted().answeredBy(1, id(3)),
+                                restarted().reportsMemberId(1, id(3)),
                                 "another member answers at its endpoint",
                                 "same-member"),
                         failing(
@@ -80,10 +80,10 @@ class StartGatesTest extends AbstractGatesTest {
                                 "a member of another cluster came up",
                                 UNREACHABLE_GATES),
                         failing(restarted().learner(1), "it is listed as a learner", "local-linearizable-read"),
-                        failing(restarted().saysLearner(1), "it says it is a learner", "local-linearizable-read"),
+                        failing(restarted().reportsLearner(1), "it says it is a learner", "local-linearizable-read"),
                         failing(restarted().unstarted(1, false), "it has not joined", UNREACHABLE_GATES),
-                        failing(restarted().applied(1, COMMITTED - 1), "one entry is missing", "applied-caught-up"),
-                        passing(restarted().applied(1, COMMITTED + 1), "it is ahead of what the leader said"),
+                        failing(restarted().applied(1, COMMIT_INDEX - 1), "one entry is missing", "applied-caught-up"),
+                        passing(restarted().applied(1, COMMIT_INDEX + 1), "it is ahead of what the leader said"),
                         failing(restarted().alarm(1, "CORRUPT"), "an alarm is raised", "no-alarm"),
                         failing(restarted().alarm(1, "7"), "an alarm is raised that nobody knows", "no-alarm"),
                         passing(restarted().alarm(2, "NOSPACE"), "there is no space anywhere"),
@@ -98,12 +98,12 @@ class StartGatesTest extends AbstractGatesTest {
 
     private StartGates.StartExpectation expectation = StartGates.StartExpectation.NEW_VOTER;
 
-    private List<GateView> failed(SampleCluster cluster) {
+    private List<GateView> failed(ClusterFixture cluster) {
         return Gate.failed(
-                gates(Optional.empty(), Duration.ZERO, Set.of(GateId.SETTLED)).check(cluster.seen()));
+                gates(Optional.empty(), Duration.ZERO, Set.of(GateId.SETTLED)).check(cluster.observation()));
     }
 
-    private void assertMismatch(GateId gate, SampleCluster cluster) {
+    private void assertMismatch(GateId gate, ClusterFixture cluster) {
         assertEquals(gate.wireName(), Gate.joinNames(failed(cluster)));
         assertTrue(StartGates.isMismatch(failed(cluster)));
     }
@@ -112,48 +112,49 @@ class StartGatesTest extends AbstractGatesTest {
     void sameMembers_membershipChanged_isMismatch() {
         expectation = new StartGates.StartExpectation(Set.of(id(1), id(2), id(3)), 0, true);
 
-        assertEquals(List.of(), failed(SampleCluster.of(3)));
-        assertMismatch(GateId.SAME_MEMBERS, SampleCluster.of(1));
-        assertMismatch(GateId.SAME_MEMBERS, SampleCluster.of(4));
-        assertMismatch(GateId.SAME_MEMBERS, SampleCluster.of(4).removed(3));
-        assertFalse(StartGates.isMismatch(failed(SampleCluster.of(4).silent(1))));
+        assertEquals(List.of(), failed(ClusterFixture.of(3)));
+        assertMismatch(GateId.SAME_MEMBERS, ClusterFixture.of(1));
+        assertMismatch(GateId.SAME_MEMBERS, ClusterFixture.of(4));
+        assertMismatch(GateId.SAME_MEMBERS, ClusterFixture.of(4).removed(3));
+        assertFalse(StartGates.isMismatch(failed(ClusterFixture.of(4).unreachable(1))));
     }
 
     @Test
     void dataNotBehind_leaderWithOlderData_isMismatch() {
-        expectation = new StartGates.StartExpectation(Set.of(), SampleCluster.COMMITTED + 1, true);
+        expectation = new StartGates.StartExpectation(Set.of(), ClusterFixture.COMMIT_INDEX + 1, true);
 
-        assertMismatch(GateId.DATA_NOT_BEHIND, SampleCluster.of(1));
-        assertMismatch(GateId.DATA_NOT_BEHIND, SampleCluster.of(3));
+        assertMismatch(GateId.DATA_NOT_BEHIND, ClusterFixture.of(1));
+        assertMismatch(GateId.DATA_NOT_BEHIND, ClusterFixture.of(3));
     }
 
     @Test
     void dataNotBehind_rolledBackMember_isMismatch() {
-        expectation = new StartGates.StartExpectation(Set.of(), SampleCluster.COMMITTED, true);
+        expectation = new StartGates.StartExpectation(Set.of(), ClusterFixture.COMMIT_INDEX, true);
 
-        assertEquals(List.of(), failed(SampleCluster.of(3)));
-        assertMismatch(GateId.DATA_NOT_BEHIND, SampleCluster.of(3).rolledBack(1));
+        assertEquals(List.of(), failed(ClusterFixture.of(3)));
+        assertMismatch(GateId.DATA_NOT_BEHIND, ClusterFixture.of(3).rolledBack(1));
     }
 
     @Test
     void check_restartedLearner_usesAppliedIndex() {
         expectation = new StartGates.StartExpectation(Set.of(), 0, true);
 
-        assertEquals(List.of(), failed(SampleCluster.led(3, 2).saysLearner(1)));
+        assertEquals(List.of(), failed(ClusterFixture.withLeader(3, 2).reportsLearner(1)));
         assertEquals(
                 "applied-caught-up",
-                Gate.joinNames(failed(SampleCluster.led(3, 2).saysLearner(1).applied(1, 5))));
+                Gate.joinNames(
+                        failed(ClusterFixture.withLeader(3, 2).reportsLearner(1).applied(1, 5))));
     }
 
     private StartGates gates(Optional<String> stoppedInvocationId, Duration settle, Set<GateId> overrides) {
         return new StartGates(
-                SampleCluster.CLUSTER,
+                ClusterFixture.CLUSTER_ID,
                 id(1),
                 stoppedInvocationId,
                 expectation,
                 settle,
                 overrides,
-                SampleCluster.BY_HAND,
+                ClusterFixture.MANUAL_COMMANDS,
                 () -> nanos);
     }
 
@@ -162,8 +163,8 @@ class StartGatesTest extends AbstractGatesTest {
     }
 
     @Override
-    List<GateView> check(SampleCluster cluster, Set<GateId> overrides) {
-        return gates(Optional.of("run-1"), cluster.settle(), overrides).check(cluster.seen());
+    List<GateView> check(ClusterFixture cluster, Set<GateId> overrides) {
+        return gates(Optional.of("run-1"), cluster.settle(), overrides).check(cluster.observation());
     }
 
     @Override
@@ -180,13 +181,13 @@ class StartGatesTest extends AbstractGatesTest {
                         .filter(result -> !result.is(GateId.RESTARTED))
                         .toList(),
                 gates(Optional.empty(), testCase.cluster().settle(), Set.of())
-                        .check(testCase.cluster().seen()));
+                        .check(testCase.cluster().observation()));
     }
 
     @Test
     void check_allOverridden_onlySoftGatesPass() {
         Set<GateId> soft = Set.of(GateId.NO_ALARM, GateId.SETTLED);
-        SampleCluster allFailing = SampleCluster.of(1)
+        ClusterFixture allFailing = ClusterFixture.of(1)
                 .unit(Optional.empty())
                 .servedBy(id(9), OTHER_CLUSTER)
                 .alarm(1, "CORRUPT")
@@ -224,32 +225,32 @@ class StartGatesTest extends AbstractGatesTest {
         StartGates gates = gates(Duration.ZERO);
         assertEquals(
                 List.of(GateId.APPLIED_CAUGHT_UP),
-                failedAt(0, gates, restarted().applied(1, COMMITTED - 1)));
+                failedAt(0, gates, restarted().applied(1, COMMIT_INDEX - 1)));
         assertEquals(
                 List.of(),
-                failedAt(100, gates, restarted().committed(COMMITTED + 500).applied(1, COMMITTED)));
+                failedAt(100, gates, restarted().committed(COMMIT_INDEX + 500).applied(1, COMMIT_INDEX)));
     }
 
     @Test
     void appliedCaughtUp_ignoresCommitIndexBeforeStart() {
         StartGates gates = gates(Duration.ZERO);
-        SampleCluster starting = restarted().committed(COMMITTED - 500).unit(unit(ActiveState.ACTIVATING, "run-2"));
+        ClusterFixture starting = restarted().committed(COMMIT_INDEX - 500).unit(unit(ActiveState.ACTIVATING, "run-2"));
         assertEquals(List.of(GateId.UNIT_ACTIVE, GateId.APPLIED_CAUGHT_UP), failedAt(0, gates, starting));
         assertEquals(
                 List.of(GateId.APPLIED_CAUGHT_UP),
-                failedAt(100, gates, restarted().applied(1, COMMITTED - 500)));
+                failedAt(100, gates, restarted().applied(1, COMMIT_INDEX - 500)));
     }
 
-    private List<GateId> failedAt(long millis, StartGates gates, SampleCluster cluster) {
+    private List<GateId> failedAt(long millis, StartGates gates, ClusterFixture cluster) {
         nanos = Duration.ofMillis(millis).toNanos();
-        return Gate.failed(gates.check(cluster.seen())).stream()
+        return Gate.failed(gates.check(cluster.observation())).stream()
                 .map(AbstractGatesTest::gateId)
                 .toList();
     }
 
     @Test
     void nextSteps_nameLocalUnit() {
-        SampleCluster cluster = restarted().unit(Optional.empty()).servedBy(id(9), OTHER_CLUSTER);
+        ClusterFixture cluster = restarted().unit(Optional.empty()).servedBy(id(9), OTHER_CLUSTER);
         assertMessages(
                 cluster,
                 "unit-active",

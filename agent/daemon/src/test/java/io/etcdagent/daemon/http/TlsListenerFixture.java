@@ -1,7 +1,7 @@
 package io.etcdagent.daemon.http;
 
 import io.etcdagent.daemon.api.FakeAgentApi;
-import io.etcdagent.daemon.testing.TestTime;
+import io.etcdagent.daemon.testing.FakeTime;
 import io.etcdagent.testkit.Await;
 import io.etcdagent.testkit.LoopbackAddresses;
 import io.etcdagent.testkit.TestCertificates;
@@ -70,7 +70,7 @@ public final class TlsListenerFixture implements AutoCloseable {
                 limits,
                 api.routes(),
                 streamPool,
-                new TestTime(
+                new FakeTime(
                         () -> System.nanoTime() + nanosOffset.get(),
                         () -> Clock.systemUTC().instant().plus(clockOffset.get())));
         listener.start();

@@ -19,8 +19,8 @@ import io.etcdagent.daemon.etcd.CertificateFile;
 import io.etcdagent.daemon.etcd.CertificateInfo;
 import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.operation.PendingWork;
+import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.daemon.testing.Promtool;
-import io.etcdagent.daemon.testing.SampleCluster;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.HealthReport.CheckState;
 import io.etcdagent.protocol.HealthReport.CheckView;
@@ -49,8 +49,8 @@ class AgentMetricsIT {
     private static final Histogram HISTOGRAM =
             new Histogram(List.of(new Histogram.Bucket(0.001, 3), new Histogram.Bucket(0.002, 5)), 6, 0.75);
 
-    private static final String M1 = SampleCluster.id(1).hex();
-    private static final String M2 = SampleCluster.id(2).hex();
+    private static final String M1 = ClusterFixture.id(1).hex();
+    private static final String M2 = ClusterFixture.id(2).hex();
 
     private final PrometheusText page = new PrometheusText();
 
@@ -66,7 +66,7 @@ class AgentMetricsIT {
         page.put("etcd_agent_rollout_unsupported", false);
         AgentMetrics.writeHealth(page, observation(), report());
         MemberList members = observation().cluster().members().orElseThrow();
-        AgentMetrics.writeHighWaterMarks(page, members, Map.of(SampleCluster.id(1), new Mark(3, 100, "then")));
+        AgentMetrics.writeHighWaterMarks(page, members, Map.of(ClusterFixture.id(1), new Mark(3, 100, "then")));
         AgentMetrics.writeMeasurements(page, measurements(List.of(etcd(OptionalDouble.of(0))), 4096));
         AgentMetrics.writeDisruption(page, disruption("2026-11-01T00:00:10Z"));
         AgentMetrics.writeOperations(page, Optional.of(OperationKind.RESTART), new PendingWork.None());
@@ -77,7 +77,7 @@ class AgentMetricsIT {
         counters.trackOperation(OperationKind.RESTART).accept(finishedEvent());
         counters.writeTo(page);
 
-        assertEquals("", Promtool.complaintsAbout(page.text()));
+        assertEquals("", Promtool.checkMetrics(page.text()));
         Exposition exposition = parsePage();
         assertEquals(
                 Metric.ALL.stream().map(Metric::name).sorted().toList(),
@@ -91,7 +91,7 @@ class AgentMetricsIT {
         AgentMetrics.writeHealth(page, observation(), report());
         Exposition exposition = parsePage();
 
-        String cluster = SampleCluster.CLUSTER.hex();
+        String cluster = ClusterFixture.CLUSTER_ID.hex();
         assertEquals(
                 1, exposition.value("etcd_agent_node_info", "cluster_id", cluster, "member", "m1", "member_id", M1));
         assertEquals(1, exposition.value("etcd_agent_cluster_members", "role", "learner"));
@@ -175,14 +175,14 @@ class AgentMetricsIT {
 
     /** At the address of the second member, the first one answers. */
     private static HealthObservation observation() {
-        return SampleCluster.of(1)
+        return ClusterFixture.of(1)
                 .learner(2)
                 .committed(100)
                 .applied(1, 90)
-                .answeredBy(2, SampleCluster.id(1))
+                .reportsMemberId(2, ClusterFixture.id(1))
                 .rolledBack(2)
                 .alarm(2, "NOSPACE")
-                .seen();
+                .observation();
     }
 
     private static HealthReport report() {

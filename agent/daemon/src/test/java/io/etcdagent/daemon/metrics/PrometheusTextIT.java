@@ -33,7 +33,7 @@ class PrometheusTextIT {
                 "Ümläut \uD83D\uDE00",
                 "tab\tand return\r");
         names.forEach(name -> page.put(LEADER, true, name, "1f"));
-        assertEquals("", Promtool.complaintsAbout(page.text()));
+        assertEquals("", Promtool.checkMetrics(page.text()));
         Exposition exposition = Exposition.parse(page.text());
         assertEquals(names.size(), exposition.samples().size());
         names.forEach(name -> assertEquals(1, exposition.value(LEADER, "member", name, "member_id", "1f")));

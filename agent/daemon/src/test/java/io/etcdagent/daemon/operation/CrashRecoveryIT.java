@@ -13,12 +13,12 @@ import io.etcdagent.daemon.cluster.HealthObservation;
 import io.etcdagent.daemon.coordination.DisruptionRecord;
 import io.etcdagent.daemon.operation.EngineFixture.InMemoryOperationStore;
 import io.etcdagent.daemon.preflight.PreflightFinding;
-import io.etcdagent.daemon.testing.QuickTime;
-import io.etcdagent.daemon.testing.SampleCluster;
-import io.etcdagent.daemon.testing.SharedClusters;
+import io.etcdagent.daemon.testing.AcceleratedTime;
+import io.etcdagent.daemon.testing.ClusterFixture;
+import io.etcdagent.daemon.testing.FakeHooks;
+import io.etcdagent.daemon.testing.FakeTime;
+import io.etcdagent.daemon.testing.SharedClusterExtension;
 import io.etcdagent.daemon.testing.TestConnections;
-import io.etcdagent.daemon.testing.TestSteps;
-import io.etcdagent.daemon.testing.TestTime;
 import io.etcdagent.daemon.time.Heartbeat;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.daemon.unit.Hooks.HookResult;
@@ -41,7 +41,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
 /** Runs passes of crash recovery, with a real etcd for the record. Time passes with each look at the member. */
-@ExtendWith(SharedClusters.class)
+@ExtendWith(SharedClusterExtension.class)
 class CrashRecoveryIT {
 
     private static final Duration CALL = Duration.ofSeconds(30);
@@ -52,12 +52,12 @@ class CrashRecoveryIT {
     private static final Duration MINUTE = Duration.ofMinutes(1);
 
     private final AtomicLong now = new AtomicLong();
-    private final Time time = new TestTime(now::get);
+    private final Time time = new FakeTime(now::get);
     private final InMemoryOperationStore journal = new InMemoryOperationStore();
     private final TestConnections connections = TestConnections.plain();
     private final EngineFixture beside;
     private final RecordingUnit unit = new RecordingUnit(now::get);
-    private final TestSteps steps = new TestSteps();
+    private final FakeHooks steps = new FakeHooks();
     private boolean home;
 
     CrashRecoveryIT(LocalCluster cluster) {
@@ -325,7 +325,7 @@ class CrashRecoveryIT {
         CrashRecovery crashRecovery = crashRecovery();
 
         for (boolean seen : List.of(false, true, false)) {
-            steps.seen(seen);
+            steps.setAvailable(seen);
             assertInstanceOf(PendingWork.Cleanup.class, pass(crashRecovery));
             now.addAndGet(Duration.ofSeconds(20).toNanos());
         }
@@ -338,7 +338,7 @@ class CrashRecoveryIT {
     void etcdIsNotStartedWhileAnOrderedRebootIsYetToCome() throws Exception {
         journal.checkpoint = Optional.of(checkpoint(OperationKind.RESTART, Phase.HOOK, "run-1", "reboot"));
         steps.start("reboot");
-        steps.ends(Optional.of(new HookResult(true, "exit status 0")));
+        steps.setResult(Optional.of(new HookResult(true, "exit status 0")));
 
         assertInstanceOf(PendingWork.Cleanup.class, pass(crashRecovery()));
 
@@ -450,7 +450,7 @@ class CrashRecoveryIT {
         OperationCheckpoint removal = checkpoint(OperationKind.RECOVER, Phase.REMOVE, "run-1", null)
                 .withReplacement(new ReplacementPlan(NODE.member().hex(), null, false));
         Dependencies blind =
-                beside.with(unit, () -> SampleCluster.of(3).noList().seen(), journal, time);
+                beside.with(unit, () -> ClusterFixture.of(3).noMemberList().observation(), journal, time);
 
         OperationResult result = resumeRecovery(removal, blind);
 
@@ -463,18 +463,18 @@ class CrashRecoveryIT {
     void aMemberThatHasAlreadyReplacedTheDeadOneIsNotStopped(@TempDir Path directory) throws Exception {
         unit.setJoinFile(Files.createFile(directory.resolve("etcd.env")));
         home = true;
-        Time quick = new QuickTime(now::get, pause -> now.addAndGet(pause.toNanos()));
+        Time quick = new AcceleratedTime(now::get, pause -> now.addAndGet(pause.toNanos()));
         for (Phase phase : List.of(Phase.REMOVE, Phase.MOVE_ASIDE)) {
             beside.writeRecord(OperationKind.RECOVER, phase);
             OperationCheckpoint begun = checkpoint(OperationKind.RECOVER, phase, "run-1", null)
-                    .withReplacement(new ReplacementPlan(SampleCluster.id(7).hex(), null, false));
+                    .withReplacement(new ReplacementPlan(ClusterFixture.id(7).hex(), null, false));
             Dependencies dependencies = beside.with(
                     unit,
                     steps,
                     this::look,
                     journal,
                     quick,
-                    Optional.of(SampleCluster.configured("m1", Optional.empty(), SampleCluster.peerUrl(1))));
+                    Optional.of(ClusterFixture.configured("m1", Optional.empty(), ClusterFixture.peerUrl(1))));
 
             OperationResult result = resumeRecovery(begun, dependencies);
 
@@ -537,7 +537,7 @@ class CrashRecoveryIT {
     /** While {@code home} is true, the only member leads and serves reads; otherwise no member answers. */
     private HealthObservation look() {
         now.addAndGet(ONE_LOOK.toNanos());
-        SampleCluster seen = SampleCluster.of(1).observedAt(now.get()).unit(Optional.of(unit.state()));
-        return (home ? seen : seen.silent(1)).seen();
+        ClusterFixture seen = ClusterFixture.of(1).observedAt(now.get()).unit(Optional.of(unit.state()));
+        return (home ? seen : seen.unreachable(1)).observation();
     }
 }

@@ -21,9 +21,9 @@ import io.etcdagent.daemon.operation.replace.RebuildProcedure;
 import io.etcdagent.daemon.operation.replace.RecoverProcedure;
 import io.etcdagent.daemon.operation.replace.RestoredData;
 import io.etcdagent.daemon.preflight.PreflightReport;
-import io.etcdagent.daemon.testing.SampleCluster;
-import io.etcdagent.daemon.testing.TestSteps;
-import io.etcdagent.daemon.testing.TestUnit;
+import io.etcdagent.daemon.testing.ClusterFixture;
+import io.etcdagent.daemon.testing.FakeHooks;
+import io.etcdagent.daemon.testing.FakeUnit;
 import io.etcdagent.daemon.time.Heartbeat;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.daemon.unit.EtcdUnit;
@@ -53,7 +53,7 @@ public record EngineFixture(EtcdConnections connections, URI endpoint, Duration 
     static final Keys KEYS = new Keys("/beside-one-member");
 
     /** The node of the member. */
-    public static final LocalNode NODE = new LocalNode(SampleCluster.CLUSTER, SampleCluster.id(1), "m1", "host1");
+    public static final LocalNode NODE = new LocalNode(ClusterFixture.CLUSTER_ID, ClusterFixture.id(1), "m1", "host1");
 
     private static final String BEGAN = "2026-11-23T03:00:00Z";
 
@@ -111,7 +111,7 @@ public record EngineFixture(EtcdConnections connections, URI endpoint, Duration 
     }
 
     public Dependencies with(EtcdUnit unit, Supplier<HealthObservation> look, OperationStore journal, Time time) {
-        return with(unit, new TestSteps(), look, journal, time);
+        return with(unit, new FakeHooks(), look, journal, time);
     }
 
     public Dependencies with(
@@ -130,7 +130,7 @@ public record EngineFixture(EtcdConnections connections, URI endpoint, Duration 
         EtcdFailover etcd = etcd();
         return new Dependencies(
                 unit,
-                () -> unit instanceof TestUnit test ? test.preflight() : PreflightReport.PASSED,
+                () -> unit instanceof FakeUnit test ? test.preflight() : PreflightReport.PASSED,
                 steps,
                 () -> "this boot",
                 look,

@@ -10,8 +10,8 @@ import io.etcdagent.daemon.cluster.HealthObservation;
 import io.etcdagent.daemon.gates.Gate;
 import io.etcdagent.daemon.gates.StartGates;
 import io.etcdagent.daemon.operation.EngineFixture.InMemoryOperationStore;
-import io.etcdagent.daemon.testing.QuickTime;
-import io.etcdagent.daemon.testing.SampleCluster;
+import io.etcdagent.daemon.testing.AcceleratedTime;
+import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.daemon.testing.TestConnections;
 import io.etcdagent.daemon.time.Heartbeat;
 import io.etcdagent.daemon.time.Time;
@@ -35,7 +35,7 @@ class MemberStartTest {
     /** Advances when somebody waits. */
     private final AtomicLong now = new AtomicLong();
 
-    private final Time time = new QuickTime(now::get, pause -> now.addAndGet(pause.toNanos()));
+    private final Time time = new AcceleratedTime(now::get, pause -> now.addAndGet(pause.toNanos()));
     private final RecordingUnit unit = new RecordingUnit(time::nanos);
     private final TestConnections connections = TestConnections.plain();
 
@@ -85,7 +85,8 @@ class MemberStartTest {
     }
 
     private HealthObservation look() {
-        SampleCluster seen = SampleCluster.led(3, 2).observedAt(now.get()).unit(Optional.of(unit.state()));
-        return (now.get() < silentFrom.toNanos() ? seen : seen.silent(1)).seen();
+        ClusterFixture seen =
+                ClusterFixture.withLeader(3, 2).observedAt(now.get()).unit(Optional.of(unit.state()));
+        return (now.get() < silentFrom.toNanos() ? seen : seen.unreachable(1)).observation();
     }
 }

@@ -8,7 +8,7 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.operation.OperationHistory.SavedOperation;
-import io.etcdagent.daemon.testing.TestTime;
+import io.etcdagent.daemon.testing.FakeTime;
 import io.etcdagent.daemon.time.Heartbeat;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.protocol.OperationEvent;
@@ -41,7 +41,7 @@ final class OperationHistoryTest {
     Path state;
 
     private OperationHistory history;
-    private final Time time = new TestTime(System::nanoTime);
+    private final Time time = new FakeTime(System::nanoTime);
 
     @BeforeEach
     void open() {

@@ -11,7 +11,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.etcd.EtcdException;
 import io.etcdagent.daemon.operation.EngineFixture.InMemoryOperationStore;
-import io.etcdagent.daemon.testing.QuickTime;
+import io.etcdagent.daemon.testing.AcceleratedTime;
 import io.etcdagent.daemon.testing.TestConnections;
 import io.etcdagent.daemon.time.Heartbeat;
 import io.etcdagent.daemon.time.Time;
@@ -40,7 +40,7 @@ class OperationRunTest {
     /** Advances when somebody waits. */
     private final AtomicLong now = new AtomicLong();
 
-    private final Time time = new QuickTime(now::get, pause -> now.addAndGet(pause.toNanos()));
+    private final Time time = new AcceleratedTime(now::get, pause -> now.addAndGet(pause.toNanos()));
     private final Heartbeat pulse = new Heartbeat(time::nanos);
     private final TestConnections connections = TestConnections.plain();
     private final Dependencies dependencies = new EngineFixture(

@@ -9,9 +9,9 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.cluster.HealthObservation;
 import io.etcdagent.daemon.operation.EngineFixture.InMemoryOperationStore;
-import io.etcdagent.daemon.testing.QuickTime;
-import io.etcdagent.daemon.testing.SampleCluster;
-import io.etcdagent.daemon.testing.SharedClusters;
+import io.etcdagent.daemon.testing.AcceleratedTime;
+import io.etcdagent.daemon.testing.ClusterFixture;
+import io.etcdagent.daemon.testing.SharedClusterExtension;
 import io.etcdagent.daemon.testing.TestConnections;
 import io.etcdagent.daemon.time.SystemTime;
 import io.etcdagent.daemon.time.Time;
@@ -39,7 +39,7 @@ import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Tests requests and the thread that carries them out, with a real etcd for lock and record. */
-@ExtendWith(SharedClusters.class)
+@ExtendWith(SharedClusterExtension.class)
 class OperationsIT {
 
     private static final Duration CALL = Duration.ofSeconds(60);
@@ -137,7 +137,7 @@ class OperationsIT {
         AtomicLong now = new AtomicLong();
         AtomicInteger pauses = new AtomicInteger();
         mayLook.countDown();
-        try (Operations operations = recovering(new QuickTime(now::get, pause -> pauses.incrementAndGet()))) {
+        try (Operations operations = recovering(new AcceleratedTime(now::get, pause -> pauses.incrementAndGet()))) {
             Await.until(
                     "the first attempt has ended",
                     SOON,
@@ -219,6 +219,6 @@ class OperationsIT {
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
         }
-        return SampleCluster.of(1).noList().listAge(listAge).seen();
+        return ClusterFixture.of(1).noMemberList().listAge(listAge).observation();
     }
 }

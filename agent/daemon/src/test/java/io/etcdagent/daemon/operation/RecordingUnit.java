@@ -1,6 +1,6 @@
 package io.etcdagent.daemon.operation;
 
-import io.etcdagent.daemon.testing.TestUnit;
+import io.etcdagent.daemon.testing.FakeUnit;
 import io.etcdagent.daemon.unit.JoinSettings;
 import io.etcdagent.daemon.unit.RescueTimer;
 import io.etcdagent.daemon.unit.UnitException;
@@ -13,7 +13,7 @@ import java.util.Optional;
 import java.util.function.LongSupplier;
 
 /** A unit that a test controls, and that records when its rescue timer was armed. */
-public final class RecordingUnit extends TestUnit {
+public final class RecordingUnit extends FakeUnit {
 
     private final LongSupplier nanoClock;
     private final List<Duration> armTimes = new ArrayList<>();

@@ -2,7 +2,7 @@ package io.etcdagent.daemon.operation;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
-import io.etcdagent.daemon.testing.TestTime;
+import io.etcdagent.daemon.testing.FakeTime;
 import java.time.Duration;
 import java.util.concurrent.atomic.AtomicLong;
 import org.junit.jupiter.api.Test;
@@ -11,7 +11,7 @@ class RescueTimerRenewalTest {
 
     private final AtomicLong now = new AtomicLong();
     private final RecordingUnit unit = new RecordingUnit(now::get);
-    private final RescueTimerRenewal timer = new RescueTimerRenewal(unit, new TestTime(now::get));
+    private final RescueTimerRenewal timer = new RescueTimerRenewal(unit, new FakeTime(now::get));
 
     @Test
     void whatWasJustArmedByAnotherIsArmedAnewAfterAMinute() {

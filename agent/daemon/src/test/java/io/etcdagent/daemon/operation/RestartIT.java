@@ -12,11 +12,11 @@ import io.etcdagent.daemon.gates.Gate;
 import io.etcdagent.daemon.gates.StartGates;
 import io.etcdagent.daemon.preflight.PreflightFinding;
 import io.etcdagent.daemon.storage.AtomicFile;
-import io.etcdagent.daemon.testing.SampleCluster;
-import io.etcdagent.daemon.testing.SharedClusters;
+import io.etcdagent.daemon.testing.ClusterFixture;
+import io.etcdagent.daemon.testing.FakeTime;
+import io.etcdagent.daemon.testing.FakeUnit;
+import io.etcdagent.daemon.testing.SharedClusterExtension;
 import io.etcdagent.daemon.testing.TestConnections;
-import io.etcdagent.daemon.testing.TestTime;
-import io.etcdagent.daemon.testing.TestUnit;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.daemon.unit.RescueTimer;
 import io.etcdagent.daemon.unit.UnitException;
@@ -51,7 +51,7 @@ import org.junit.jupiter.params.provider.EnumSource;
  * Tests the order in which a member is stopped and brought back, and what prevents the stop. Lock and record are in a
  * real etcd. Unit, timer, journal and looks belong to the test: they record each call, and fail on demand.
  */
-@ExtendWith(SharedClusters.class)
+@ExtendWith(SharedClusterExtension.class)
 final class RestartIT {
 
     private static final Duration SOON = Duration.ofSeconds(60);
@@ -229,7 +229,7 @@ final class RestartIT {
     /** Carries out an operation. A stop is followed by the start that ends it. */
     private OperationView carryOut(OperationKind kind) throws Exception {
         try (TestConnections connections = TestConnections.plain()) {
-            Time time = new TestTime(now::get);
+            Time time = new FakeTime(now::get);
             Dependencies dependencies =
                     new EngineFixture(connections, etcd, SOON).with(unit, () -> look(unit), new TestedJournal(), time);
             try (Operations operations = new Operations(
@@ -277,10 +277,10 @@ final class RestartIT {
         if (forked) {
             now.addAndGet(Duration.ofSeconds(1).toNanos());
         }
-        SampleCluster seen = (forked ? SampleCluster.of(1) : SampleCluster.led(3, 2))
+        ClusterFixture seen = (forked ? ClusterFixture.of(1) : ClusterFixture.withLeader(3, 2))
                 .observedAt(now.get())
                 .unit(Optional.of(unit.state()));
-        return (unit.running ? seen : seen.silent(1)).seen();
+        return (unit.running ? seen : seen.unreachable(1)).observation();
     }
 
     private final class TestedJournal implements OperationStore {
@@ -301,7 +301,7 @@ final class RestartIT {
         }
     }
 
-    private final class TestedUnit extends TestUnit implements RescueTimer {
+    private final class TestedUnit extends FakeUnit implements RescueTimer {
 
         private volatile boolean running = true;
         private final AtomicInteger run = new AtomicInteger(1);

@@ -26,7 +26,7 @@ import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.gates.NextStartGate;
 import io.etcdagent.daemon.preflight.PreflightFinding.Kind;
-import io.etcdagent.daemon.testing.SampleCluster;
+import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.daemon.testing.TestConnections;
 import io.etcdagent.daemon.time.SystemTime;
 import io.etcdagent.protocol.OperationKind;
@@ -390,7 +390,7 @@ final class HostPreflightIT {
         variables.put("ETCD_DATA_DIR", directory.toString());
         variables.remove("ETCD_INITIAL_ADVERTISE_PEER_URLS");
 
-        assertFinds(SampleCluster.of(3).runs(2, "3.2.0").cluster(), NO_DATA, VERSION_SKEW);
+        assertFinds(ClusterFixture.of(3).version(2, "3.2.0").cluster(), NO_DATA, VERSION_SKEW);
     }
 
     // --- Data ---

@@ -2,7 +2,7 @@ package io.etcdagent.daemon.preflight;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
-import io.etcdagent.daemon.testing.SampleCluster;
+import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.protocol.HealthReport.CheckState;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
@@ -18,8 +18,8 @@ final class PreflightMonitorTest {
         "NOT_CHECKED, true, OK"
     })
     void toView_isCriticalOnlyWhenServingWithoutData(PreflightFinding.Kind kind, boolean serving, CheckState expected) {
-        SampleCluster cluster =
-                serving ? SampleCluster.of(3) : SampleCluster.of(3).silent(1);
+        ClusterFixture cluster =
+                serving ? ClusterFixture.of(3) : ClusterFixture.of(3).unreachable(1);
 
         assertEquals(
                 expected,

@@ -4,7 +4,7 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 
 import io.etcdagent.daemon.operation.RequestRefusedException;
-import io.etcdagent.daemon.testing.SampleCluster;
+import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.protocol.RolloutRequest;
 import io.etcdagent.protocol.RolloutView.RolloutMemberState;
 import io.etcdagent.protocol.RolloutView.RolloutMemberView;
@@ -16,7 +16,7 @@ import org.junit.jupiter.api.Test;
 final class RolloutPlannerTest {
 
     /** One of the three voters has been upgraded; m1 leads. */
-    private final SampleCluster cluster = SampleCluster.of(3).learner(4).runs(2, "3.5.16");
+    private final ClusterFixture cluster = ClusterFixture.of(3).learner(4).version(2, "3.5.16");
 
     private List<RolloutMemberView> plan(@Nullable List<String> members, @Nullable String olderThan)
             throws RequestRefusedException {
@@ -88,7 +88,7 @@ final class RolloutPlannerTest {
 
     @Test
     void aVersionThatNobodyKnowsIsNotGuessed() {
-        cluster.silent(3);
+        cluster.unreachable(3);
 
         RequestRefusedException exception = assertThrows(RequestRefusedException.class, () -> plan(null, "3.5.0"));
 

@@ -12,7 +12,7 @@ import io.etcdagent.daemon.coordination.SharedState;
 import io.etcdagent.daemon.etcd.EtcdConnection;
 import io.etcdagent.daemon.etcd.EtcdFailover;
 import io.etcdagent.daemon.etcd.Transaction;
-import io.etcdagent.daemon.testing.SharedClusters;
+import io.etcdagent.daemon.testing.SharedClusterExtension;
 import io.etcdagent.daemon.testing.TestConnections;
 import io.etcdagent.daemon.time.SystemTime;
 import io.etcdagent.protocol.RolloutState;
@@ -28,7 +28,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
 
 /** Tests rollouts in a real etcd: a write succeeds only if its author has seen the newest state. */
-@ExtendWith(SharedClusters.class)
+@ExtendWith(SharedClusterExtension.class)
 final class RolloutStoreIT {
 
     private static final Duration CALL_TIMEOUT = Duration.ofSeconds(30);

@@ -7,7 +7,7 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.etcd.MemberId;
-import io.etcdagent.daemon.testing.TestTime;
+import io.etcdagent.daemon.testing.FakeTime;
 import io.etcdagent.protocol.AgentsView.AgentView;
 import io.etcdagent.protocol.Phase;
 import io.etcdagent.protocol.RolloutState;
@@ -30,7 +30,7 @@ final class StallDetectorTest {
     private long nanos;
     private Instant wallClock = Instant.parse("2026-11-23T14:00:00Z");
     private final RolloutWorker.StallDetector detector =
-            new RolloutWorker.StallDetector(REBOOT_TIMEOUT, new TestTime(() -> nanos, () -> wallClock));
+            new RolloutWorker.StallDetector(REBOOT_TIMEOUT, new FakeTime(() -> nanos, () -> wallClock));
     private Rollout rollout = RolloutFixture.rollout("r1", 0).withRevision(7);
 
     private void registerAgent(MemberId member) {

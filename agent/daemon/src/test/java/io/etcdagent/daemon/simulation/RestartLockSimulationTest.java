@@ -26,8 +26,8 @@ import org.junit.jupiter.api.Test;
 class RestartLockSimulationTest {
 
     private static final List<String> HOSTS = List.of("host1", "host2", "host3");
-    private static final Duration CALL = Duration.ofSeconds(10);
-    private static final int FAULTS = 12;
+    private static final Duration CALL_TIMEOUT = Duration.ofSeconds(10);
+    private static final int FAULT_COUNT = 12;
 
     private static final Keys KEYS = new Keys("/etcd-agent");
 
@@ -42,9 +42,9 @@ class RestartLockSimulationTest {
         private Optional<RestartLock.Claim> claim = Optional.empty();
 
         /** Whether this host is doing what only one may do at a time. */
-        private boolean atWork;
+        private boolean inCriticalSection;
 
-        private int turns;
+        private int completedRounds;
 
         private Host(Scheduler scheduler, SimulatedEtcd etcd, String name) {
             this.scheduler = scheduler;
@@ -53,11 +53,11 @@ class RestartLockSimulationTest {
             this.agent = startAgent(Duration.ZERO);
         }
 
-        private SimulatedTime startAgent(Duration after) {
-            SimulatedTime process = scheduler.process(name);
+        private SimulatedTime startAgent(Duration delay) {
+            SimulatedTime process = scheduler.newProcess(name);
             process.start("work", () -> {
-                scheduler.sleep(after, "is not there yet");
-                work(process);
+                scheduler.sleep(delay, "is not there yet");
+                runAgent(process);
             });
             return process;
         }
@@ -65,14 +65,14 @@ class RestartLockSimulationTest {
         private void crash() {
             agent.crash();
             claim = Optional.empty();
-            agent = startAgent(scheduler.between(Duration.ZERO, Duration.ofMinutes(2)));
+            agent = startAgent(scheduler.randomDuration(Duration.ZERO, Duration.ofMinutes(2)));
         }
 
         private boolean holdsLock() {
-            return claim.filter(held -> !held.isLost()).isPresent();
+            return claim.filter(currentClaim -> !currentClaim.isLost()).isPresent();
         }
 
-        private void work(SimulatedTime time) {
+        private void runAgent(SimulatedTime time) {
             EtcdConnections connections = etcd.connections(name, time);
             EtcdFailover members = new EtcdFailover(
                     () -> HOSTS.stream()
@@ -80,19 +80,19 @@ class RestartLockSimulationTest {
                             .toList(),
                     Duration.ofSeconds(3),
                     time::nanos);
-            RestartLock lock = new RestartLock(members, KEYS, time, RestartLock.LEASE_TTL, CALL);
-            DisruptionRecord record = new DisruptionRecord(members, KEYS, CALL);
+            RestartLock lock = new RestartLock(members, KEYS, time, RestartLock.LEASE_TTL, CALL_TIMEOUT);
+            DisruptionRecord record = new DisruptionRecord(members, KEYS, CALL_TIMEOUT);
             while (true) {
                 try {
-                    finishWhatWasBegun(record);
-                    long removed = takeTurn(lock, record);
+                    removeStaleRecord(record);
+                    long removedToken = runCriticalSection(lock, record);
                     if (scheduler.random().nextInt(4) == 0) {
                         // A removal without an answer is sent again. By then the next host may have its own record.
                         scheduler.sleep(Duration.ofSeconds(3), "gets no answer");
-                        record.clear(removed);
+                        record.clear(removedToken);
                     }
                 } catch (CoordinationException e) {
-                    scheduler.note("gives up this turn: " + e.getMessage());
+                    scheduler.record("gives up this turn: " + e.getMessage());
                 } catch (InterruptedException e) {
                     throw new IllegalStateException(e);
                 }
@@ -101,24 +101,24 @@ class RestartLockSimulationTest {
         }
 
         /** @return the token of the record that this turn has written and removed */
-        private long takeTurn(RestartLock lock, DisruptionRecord record)
+        private long runCriticalSection(RestartLock lock, DisruptionRecord record)
                 throws CoordinationException, InterruptedException {
-            try (RestartLock.Claim joined = lock.join(disruption())) {
-                joined.await(new Patient());
-                claim = Optional.of(joined);
+            try (RestartLock.Claim newClaim = lock.join(disruption())) {
+                newClaim.await(new WaitForever());
+                claim = Optional.of(newClaim);
                 try {
                     // An agent that does not check the record first must still be kept from working by it.
-                    boolean looks = scheduler.random().nextBoolean();
-                    while (looks && record.read().isPresent() && !joined.isLost()) {
+                    boolean checksRecord = scheduler.random().nextBoolean();
+                    while (checksRecord && record.read().isPresent() && !newClaim.isLost()) {
                         scheduler.sleep(Duration.ofSeconds(1), "waits until nobody is at work");
                     }
-                    DisruptionRecord.StoredDisruption mark = record.create(joined.createKey(), disruption());
-                    atWork = true;
-                    scheduler.sleep(scheduler.between(Duration.ZERO, Duration.ofSeconds(40)), "is at work");
-                    atWork = false;
-                    turns++;
-                    record.clear(mark.token());
-                    return mark.token();
+                    DisruptionRecord.StoredDisruption created = record.create(newClaim.createKey(), disruption());
+                    inCriticalSection = true;
+                    scheduler.sleep(scheduler.randomDuration(Duration.ZERO, Duration.ofSeconds(40)), "is at work");
+                    inCriticalSection = false;
+                    completedRounds++;
+                    record.clear(created.token());
+                    return created.token();
                 } finally {
                     claim = Optional.empty();
                 }
@@ -126,11 +126,11 @@ class RestartLockSimulationTest {
         }
 
         /** The record shows which host was working when its agent died or lost the answers to its writes. */
-        private void finishWhatWasBegun(DisruptionRecord record) throws CoordinationException {
-            Optional<DisruptionRecord.StoredDisruption> standing = record.read();
-            if (standing.isPresent() && standing.get().disruption().host().equals(name)) {
-                atWork = false;
-                record.clear(standing.get().token());
+        private void removeStaleRecord(DisruptionRecord record) throws CoordinationException {
+            Optional<DisruptionRecord.StoredDisruption> stored = record.read();
+            if (stored.isPresent() && stored.get().disruption().host().equals(name)) {
+                inCriticalSection = false;
+                record.clear(stored.get().token());
             }
         }
 
@@ -149,7 +149,7 @@ class RestartLockSimulationTest {
         }
     }
 
-    private static final class Patient implements RestartLock.WaitHandler {
+    private static final class WaitForever implements RestartLock.WaitHandler {
         @Override
         public void onWaitingFor(KeyValue predecessor, int ahead) {}
 
@@ -159,59 +159,61 @@ class RestartLockSimulationTest {
         }
     }
 
-    static void story(Scheduler scheduler) {
+    static void scenario(Scheduler scheduler) {
         SimulatedEtcd etcd = new SimulatedEtcd(scheduler, HOSTS);
         List<Host> hosts = new ArrayList<>();
-        scheduler.always(
+        scheduler.addInvariant(
                 "one at work at a time",
-                () -> hosts.stream().filter(host -> host.atWork).count() <= 1);
-        scheduler.always(
+                () -> hosts.stream().filter(host -> host.inCriticalSection).count() <= 1);
+        scheduler.addInvariant(
                 "one who may trust the lock",
                 () -> hosts.stream().filter(Host::holdsLock).count() <= 1);
         HOSTS.forEach(name -> hosts.add(new Host(scheduler, etcd, name)));
 
-        for (int number = 0; number < FAULTS; number++) {
+        for (int i = 0; i < FAULT_COUNT; i++) {
             if (scheduler.random().nextBoolean()) {
                 scheduler.sleepSteps(scheduler.random().nextInt(60));
             } else {
-                scheduler.sleep(scheduler.between(Duration.ZERO, Duration.ofSeconds(30)), "lets them work");
+                scheduler.sleep(scheduler.randomDuration(Duration.ZERO, Duration.ofSeconds(30)), "lets them work");
             }
-            breakSomething(scheduler, etcd, hosts);
+            injectRandomFault(scheduler, etcd, hosts);
         }
 
-        etcd.loseCalls(0);
-        etcd.mendLinks();
+        etcd.setLossRate(0);
+        etcd.healPartitions();
         HOSTS.forEach(etcd::start);
-        int[] before = hosts.stream().mapToInt(host -> host.turns).toArray();
+        int[] initialRounds =
+                hosts.stream().mapToInt(host -> host.completedRounds).toArray();
         assertTrue(
                 scheduler.waitUntil(
-                        () -> hosts.stream().allMatch(host -> host.turns > before[hosts.indexOf(host)]),
+                        () -> hosts.stream()
+                                .allMatch(host -> host.completedRounds > initialRounds[hosts.indexOf(host)]),
                         Duration.ofMinutes(15),
                         "waits until everybody has had a turn"),
                 "somebody waits in vain");
     }
 
-    private static void breakSomething(Scheduler scheduler, SimulatedEtcd etcd, List<Host> hosts) {
+    private static void injectRandomFault(Scheduler scheduler, SimulatedEtcd etcd, List<Host> hosts) {
         Random random = scheduler.random();
         Host host = hosts.get(random.nextInt(hosts.size()));
-        String other = HOSTS.get(random.nextInt(HOSTS.size()));
+        String otherHost = HOSTS.get(random.nextInt(HOSTS.size()));
         switch (random.nextInt(9)) {
             case 0 -> host.crash();
-            case 1, 2 -> host.agent.freeze(scheduler.between(Duration.ZERO, Duration.ofSeconds(90)));
-            case 3 -> etcd.cut(host.name, other);
-            case 4 -> etcd.isolate(other);
-            case 5 -> etcd.mendLinks();
-            case 6 -> etcd.kill(other);
+            case 1, 2 -> host.agent.freeze(scheduler.randomDuration(Duration.ZERO, Duration.ofSeconds(90)));
+            case 3 -> etcd.partition(host.name, otherHost);
+            case 4 -> etcd.isolate(otherHost);
+            case 5 -> etcd.healPartitions();
+            case 6 -> etcd.kill(otherHost);
             case 7 -> HOSTS.forEach(etcd::start);
             default -> {
                 etcd.changeLeader();
-                etcd.loseCalls(random.nextInt(3) * 0.1);
+                etcd.setLossRate(random.nextInt(3) * 0.1);
             }
         }
     }
 
     @Test
-    void neverAreTwoAtWorkAndEverybodyHasHisTurn() {
-        Scheduler.runMany(500, RestartLockSimulationTest::story);
+    void randomFaults_preserveMutualExclusionAndProgress() {
+        Scheduler.runMany(500, RestartLockSimulationTest::scenario);
     }
 }

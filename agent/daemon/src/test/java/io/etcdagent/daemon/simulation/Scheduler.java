@@ -37,17 +37,17 @@ final class Scheduler {
 
     /** What happens in a simulation: it starts processes, breaks things and checks. The run ends when it returns. */
     @FunctionalInterface
-    interface Story {
-        void tell(Scheduler scheduler) throws Exception;
+    interface Scenario {
+        void run(Scheduler scheduler) throws Exception;
     }
 
     /** A run that failed: the reason, the seed, and the last steps. */
-    static final class Failure extends AssertionError {
+    static final class SimulationFailure extends AssertionError {
         private static final long serialVersionUID = 1;
 
         private final long seed;
 
-        private Failure(long seed, String message, @Nullable Throwable cause) {
+        private SimulationFailure(long seed, String message, @Nullable Throwable cause) {
             super("seed " + seed + message, cause);
             this.seed = seed;
         }
@@ -60,40 +60,40 @@ final class Scheduler {
     }
 
     /** Ends a thread whose process has crashed, wherever it is. Nothing catches it. */
-    private static final class Crashed extends Error {
+    private static final class ProcessCrashedError extends Error {
         private static final long serialVersionUID = 1;
 
-        private Crashed() {
+        private ProcessCrashedError() {
             super("this process has crashed", null, false, false);
         }
     }
 
-    static final Duration FOR_EVER = Duration.ofNanos(Long.MAX_VALUE);
+    static final Duration FOREVER = Duration.ofNanos(Long.MAX_VALUE);
 
     /** Passes with each step, so that a thread that only keeps reading the clock comes to an end. */
     private static final long NANOS_PER_STEP = 1_000;
 
-    private static final int MOST_STEPS = 300_000;
+    private static final int MAX_STEPS = 300_000;
 
     /**
      * A thread that raises a signal or starts a thread usually goes on. The others can run at its next wait just as
      * well, and what it does until then rarely makes a difference.
      */
-    private static final int CALLS_PER_PAUSE = 32;
+    private static final int CALLS_PER_YIELD = 32;
 
-    private static final int LONGEST_LINE = 240;
+    private static final int MAX_LINE_LENGTH = 240;
 
     /** The only run that is wanted, for somebody who examines it. */
-    private static final @Nullable Long ONLY_SEED = Long.getLong("simulation.seed");
+    private static final @Nullable Long FIXED_SEED = Long.getLong("simulation.seed");
 
     /** Everything, if somebody examines a single run. Otherwise what led to the failure, but not how the run began. */
-    private static final int STEPS_KEPT = ONLY_SEED == null ? 1_000 : MOST_STEPS;
+    private static final int MAX_TRACE_STEPS = FIXED_SEED == null ? 1_000 : MAX_STEPS;
 
     /**
      * In real time. A thread that takes this long for a step is waiting for something outside the simulation or, in a
      * single run, for a debugger.
      */
-    private static final long STUCK_AFTER_SECONDS = 20;
+    private static final long STUCK_TIMEOUT_SECONDS = 20;
 
     /** The next run uses them again: starting a thread costs more than everything that it does in a run. */
     private static final ExecutorService THREADS = Executors.newCachedThreadPool(task -> {
@@ -102,43 +102,43 @@ final class Scheduler {
         return thread;
     });
 
-    private static final ThreadLocal<@Nullable Scheduler> OF_THREAD = new ThreadLocal<>();
+    private static final ThreadLocal<@Nullable Scheduler> CURRENT = new ThreadLocal<>();
 
-    private static final Logger AGENTS = Logger.getLogger("io.etcdagent");
+    private static final Logger AGENT_LOGGER = Logger.getLogger("io.etcdagent");
 
     static {
         // Messages of simulated agents go only into the trace. The agents' loops survive a defect, but the run does
         // not.
         for (Handler handler : Logger.getLogger("").getHandlers()) {
             handler.setFilter(line -> {
-                Scheduler simulation = OF_THREAD.get();
+                Scheduler simulation = CURRENT.get();
                 if (simulation == null) {
                     return true;
                 }
-                simulation.note("logs:", line.getMessage());
-                if (line.getThrown() instanceof RuntimeException defect) {
-                    simulation.fail("a defect was logged: " + defect, defect);
+                simulation.record("logs:", line.getMessage());
+                if (line.getThrown() instanceof RuntimeException e) {
+                    simulation.fail("a defect was logged: " + e, e);
                 }
                 return false;
             });
         }
     }
 
-    private record Event(long at, long number, Runnable action) {}
+    private record Event(long atNanos, long sequence, Runnable action) {}
 
-    private record Rule(String name, BooleanSupplier holds) {}
+    private record Invariant(String name, BooleanSupplier condition) {}
 
     /** A step in the trace. It becomes text only when somebody reads it, which is rare. */
-    private record Step(long at, String who, List<Object> what) {
+    private record Step(long atNanos, String threadName, List<Object> description) {
 
-        private String words() {
-            return what.stream().map(String::valueOf).collect(Collectors.joining(" "));
+        private String message() {
+            return description.stream().map(String::valueOf).collect(Collectors.joining(" "));
         }
 
         @Override
         public String toString() {
-            String line = String.format(Locale.ROOT, "%12.6f  %-20s %s", at / 1e9, who, words());
-            return line.length() > LONGEST_LINE ? line.substring(0, LONGEST_LINE) + "..." : line;
+            String line = String.format(Locale.ROOT, "%12.6f  %-20s %s", atNanos / 1e9, threadName, message());
+            return line.length() > MAX_LINE_LENGTH ? line.substring(0, MAX_LINE_LENGTH) + "..." : line;
         }
     }
 
@@ -149,18 +149,18 @@ final class Scheduler {
     private final List<Task> tasks = new ArrayList<>();
     private final List<Task> ready = new ArrayList<>();
     private final PriorityQueue<Event> events =
-            new PriorityQueue<>(Comparator.comparingLong(Event::at).thenComparingLong(Event::number));
-    private final List<Rule> rules = new ArrayList<>();
+            new PriorityQueue<>(Comparator.comparingLong(Event::atNanos).thenComparingLong(Event::sequence));
+    private final List<Invariant> invariants = new ArrayList<>();
     private final Deque<Step> trace = new ArrayDeque<>();
 
     private long now;
-    private long eventsMade;
+    private long nextEventSequence;
 
     /** Whether events are being handled, on whichever thread. */
-    private boolean happening;
+    private boolean dispatchingEvents;
 
-    private boolean over;
-    private @Nullable Failure failure;
+    private boolean stopped;
+    private @Nullable SimulationFailure failure;
 
     /** The thread that has the baton. Only that thread writes this field, and with it hands over all other fields. */
     private volatile @Nullable Task running;
@@ -175,16 +175,16 @@ final class Scheduler {
     /**
      * Runs a story with one seed.
      *
-     * @throws Failure if the story or any thread of the simulation ended with an exception, or if the run does not end
+     * @throws SimulationFailure if the story or any thread of the simulation ended with an exception, or if the run does not end
      */
-    static void run(long seed, Story story) {
-        new Scheduler(seed).runToItsEnd(story);
+    static void run(long seed, Scenario scenario) {
+        new Scheduler(seed).runToCompletion(scenario);
     }
 
     /** Runs a story like {@link #run}, and returns the last steps, for people to read. */
-    static List<String> trace(long seed, Story story) {
+    static List<String> trace(long seed, Scenario scenario) {
         Scheduler scheduler = new Scheduler(seed);
-        scheduler.runToItsEnd(story);
+        scheduler.runToCompletion(scenario);
         return scheduler.lastSteps();
     }
 
@@ -194,51 +194,51 @@ final class Scheduler {
      * @param runs the number of runs, unless the system property {@code simulation.runs} sets another one. If {@code
      *     simulation.seed} is set, only that seed is run, and its steps are printed
      */
-    static void runMany(int runs, Story story) {
-        if (ONLY_SEED != null) {
-            trace(ONLY_SEED, story).forEach(System.out::println);
+    static void runMany(int runs, Scenario scenario) {
+        if (FIXED_SEED != null) {
+            trace(FIXED_SEED, scenario).forEach(System.out::println);
             return;
         }
         LongStream seeds = LongStream.range(0, Integer.getInteger("simulation.runs", runs));
         try {
-            quietly(() -> seeds.parallel().forEach(each -> run(each, story)));
-        } catch (Failure e) {
+            runQuietly(() -> seeds.parallel().forEach(seed -> run(seed, scenario)));
+        } catch (SimulationFailure e) {
             // Once more, with everything that the agents log.
-            run(e.seed, story);
+            run(e.seed, scenario);
             throw e;
         }
     }
 
     /** Does something while agents log only warnings. Logging costs much, and nobody reads the log of most runs. */
-    static void quietly(Runnable work) {
-        Level before = AGENTS.getLevel();
-        AGENTS.setLevel(Level.WARNING);
+    static void runQuietly(Runnable work) {
+        Level previousLevel = AGENT_LOGGER.getLevel();
+        AGENT_LOGGER.setLevel(Level.WARNING);
         try {
             work.run();
         } finally {
-            AGENTS.setLevel(before);
+            AGENT_LOGGER.setLevel(previousLevel);
         }
     }
 
-    private void runToItsEnd(Story story) {
-        Task first = new Task(new SimulatedTime(this, "story"), "", () -> {
+    private void runToCompletion(Scenario scenario) {
+        Task mainTask = new Task(new SimulatedTime(this, "story"), "", () -> {
             try {
-                story.tell(this);
+                scenario.run(this);
             } catch (Exception e) {
                 fail("the story failed: " + e, e);
             }
             // Threads that are still running end as if they had crashed.
-            over = true;
+            stopped = true;
         });
-        tasks.add(first);
-        first.wake();
+        tasks.add(mainTask);
+        mainTask.wake();
         try {
-            int before = -1;
-            while (!finished.await(STUCK_AFTER_SECONDS, TimeUnit.SECONDS)) {
-                if (steps.get() == before && ONLY_SEED == null) {
-                    throw stuck();
+            int previousSteps = -1;
+            while (!finished.await(STUCK_TIMEOUT_SECONDS, TimeUnit.SECONDS)) {
+                if (steps.get() == previousSteps && FIXED_SEED == null) {
+                    throw stuckFailure();
                 }
-                before = steps.get();
+                previousSteps = steps.get();
             }
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
@@ -252,7 +252,7 @@ final class Scheduler {
     // For the story, and for the parts of the simulated world. Only threads of the simulation may call these methods.
 
     /** A new process: threads with their own clock, which live and die together. */
-    SimulatedTime process(String name) {
+    SimulatedTime newProcess(String name) {
         return new SimulatedTime(this, name);
     }
 
@@ -267,33 +267,33 @@ final class Scheduler {
     }
 
     /** A random duration between two others. */
-    Duration between(Duration least, Duration most) {
-        return least.plusNanos((long) (random.nextDouble() * most.minus(least).toNanos()));
+    Duration randomDuration(Duration min, Duration max) {
+        return min.plusNanos((long) (random.nextDouble() * max.minus(min).toNanos()));
     }
 
     /**
      * A random duration up to another one. Seconds are as likely as tenths of a second. So most waits are short, and
      * agents do little meanwhile except for their routine checks; some waits last as long as they may.
      */
-    Duration upTo(Duration most) {
-        return Duration.ofNanos((long) (most.toNanos() * StrictMath.pow(1_000, -random.nextDouble())));
+    Duration randomLogDuration(Duration max) {
+        return Duration.ofNanos((long) (max.toNanos() * StrictMath.pow(1_000, -random.nextDouble())));
     }
 
     /**
      * Writes something into the trace. If it happens by itself, and no thread does it, the step has no name.
      *
-     * @param words must not change later, because they become text only when the trace is read
+     * @param parts must not change later, because they become text only when the trace is read
      */
-    void note(Object... words) {
+    void record(Object... parts) {
         Task task = running;
-        write(task == null || happening ? "" : task.name, words);
+        appendStep(task == null || dispatchingEvents ? "" : task.name, parts);
     }
 
-    private void write(String who, Object... words) {
-        if (trace.size() == STEPS_KEPT) {
+    private void appendStep(String threadName, Object... parts) {
+        if (trace.size() == MAX_TRACE_STEPS) {
             trace.removeFirst();
         }
-        trace.addLast(new Step(now, who, Arrays.asList(words)));
+        trace.addLast(new Step(now, threadName, Arrays.asList(parts)));
     }
 
     private List<String> lastSteps() {
@@ -303,46 +303,46 @@ final class Scheduler {
     /**
      * Fails the run as soon as a rule no longer holds.
      *
-     * @param holds evaluated after each step of any thread; must not change anything
+     * @param condition evaluated after each step of any thread; must not change anything
      */
-    void always(String rule, BooleanSupplier holds) {
-        rules.add(new Rule(rule, holds));
+    void addInvariant(String invariant, BooleanSupplier condition) {
+        invariants.add(new Invariant(invariant, condition));
     }
 
     /** Does something later, even if processes have crashed by then. The action must not wait. */
-    void after(Duration delay, Runnable action) {
-        events.add(new Event(later(delay), eventsMade++, action));
+    void schedule(Duration delay, Runnable action) {
+        events.add(new Event(deadlineAfter(delay), nextEventSequence++, action));
     }
 
     /** The moment after this delay. */
-    long later(Duration delay) {
-        long at = now + Math.max(0, delay.toNanos());
-        return at < 0 ? Long.MAX_VALUE : at;
+    long deadlineAfter(Duration delay) {
+        long atNanos = now + Math.max(0, delay.toNanos());
+        return atNanos < 0 ? Long.MAX_VALUE : atNanos;
     }
 
     /** Lets other threads run now and then, but not while this thread holds a monitor that they may need. */
-    void mayPause() {
-        if (random.nextInt(CALLS_PER_PAUSE) == 0 && !holdsMonitor()) {
-            handOver("goes on");
+    void maybeYield() {
+        if (random.nextInt(CALLS_PER_YIELD) == 0 && !holdsMonitor()) {
+            yieldToOthers("goes on");
         }
     }
 
     /** Lets other threads run now, if any can. This thread must not hold a monitor. */
-    void handOver(Object... what) {
-        waitUntil(() -> true, Duration.ZERO, what);
+    void yieldToOthers(Object... description) {
+        waitUntil(() -> true, Duration.ZERO, description);
     }
 
     /** Waits for this time. */
-    void sleep(Duration time, Object... what) {
-        waitUntil(() -> false, time, what);
+    void sleep(Duration duration, Object... description) {
+        waitUntil(() -> false, duration, description);
     }
 
     /**
      * Waits until other threads have made this many steps, to break something during work and not during a long wait.
      */
     void sleepSteps(int count) {
-        int until = steps.get() + count;
-        waitUntil(() -> steps.get() >= until, FOR_EVER, "waits for", count, "steps");
+        int targetStep = steps.get() + count;
+        waitUntil(() -> steps.get() >= targetStep, FOREVER, "waits for", count, "steps");
     }
 
     /**
@@ -351,12 +351,12 @@ final class Scheduler {
      * @param condition evaluated before each step of any thread; must not change anything
      * @return whether the condition holds
      */
-    boolean waitUntil(BooleanSupplier condition, Duration atMost, Object... what) {
-        Task me = current();
-        write(me.name, what);
-        me.condition = condition;
-        me.deadline = later(atMost);
-        me.handTo(next());
+    boolean waitUntil(BooleanSupplier condition, Duration timeout, Object... description) {
+        Task task = currentTask();
+        appendStep(task.name, description);
+        task.condition = condition;
+        task.deadline = deadlineAfter(timeout);
+        task.switchTo(pickNext());
         return condition.getAsBoolean();
     }
 
@@ -364,19 +364,19 @@ final class Scheduler {
     Task start(SimulatedTime process, String name, Runnable work) {
         Task task = new Task(process, name, work);
         tasks.add(task);
-        note("starts", task.name);
-        mayPause();
+        record("starts", task.name);
+        maybeYield();
         return task;
     }
 
     /** The thread that calls this method. If its process has crashed, the thread ends here. */
-    Task current() {
+    Task currentTask() {
         Task task = running;
         if (task == null || task.thread != Thread.currentThread()) {
             throw new IllegalStateException("this thread is not of the simulation: nobody has started it by a Time");
         }
-        if (task.dead()) {
-            throw new Crashed();
+        if (task.isDead()) {
+            throw new ProcessCrashedError();
         }
         return task;
     }
@@ -384,34 +384,34 @@ final class Scheduler {
     // The schedule.
 
     /** Chooses the thread that runs next. If all are waiting, time jumps to the first moment at which one can go on. */
-    private Task next() {
+    private Task pickNext() {
         now += NANOS_PER_STEP;
-        if (steps.incrementAndGet() == MOST_STEPS) {
-            fail("no end after " + MOST_STEPS + " steps", null);
+        if (steps.incrementAndGet() == MAX_STEPS) {
+            fail("no end after " + MAX_STEPS + " steps", null);
         }
         while (true) {
-            happening = true;
-            while (!events.isEmpty() && events.element().at() <= now) {
+            dispatchingEvents = true;
+            while (!events.isEmpty() && events.element().atNanos() <= now) {
                 events.remove().action().run();
             }
-            happening = false;
-            if (!over) {
-                for (Rule rule : rules) {
-                    if (!rule.holds().getAsBoolean()) {
-                        fail("a rule was broken: " + rule.name(), null);
+            dispatchingEvents = false;
+            if (!stopped) {
+                for (Invariant invariant : invariants) {
+                    if (!invariant.condition().getAsBoolean()) {
+                        fail("a rule was broken: " + invariant.name(), null);
                     }
                 }
             }
-            long wakeUp = events.isEmpty() ? Long.MAX_VALUE : events.element().at();
+            long wakeUp = events.isEmpty() ? Long.MAX_VALUE : events.element().atNanos();
             ready.clear();
             for (Task task : tasks) {
-                if (task.dead()) {
+                if (task.isDead()) {
                     // It only has to end.
                     return task;
                 }
                 if (task.process.frozenUntil() > now) {
                     wakeUp = Math.min(wakeUp, task.process.frozenUntil());
-                } else if (task.mayRun()) {
+                } else if (task.canRun()) {
                     ready.add(task);
                 } else {
                     wakeUp = Math.min(wakeUp, task.deadline);
@@ -421,7 +421,10 @@ final class Scheduler {
                 return ready.get(random.nextInt(ready.size()));
             }
             if (wakeUp == Long.MAX_VALUE) {
-                fail("all wait for ever:" + tasks.stream().map(Task::place).collect(Collectors.joining()), null);
+                fail(
+                        "all wait for ever:"
+                                + tasks.stream().map(Task::describeLastStep).collect(Collectors.joining()),
+                        null);
             } else {
                 now = wakeUp;
             }
@@ -429,42 +432,42 @@ final class Scheduler {
     }
 
     /** Ends the run. Only the first failure is reported. */
-    private void fail(String why, @Nullable Throwable cause) {
+    private void fail(String reason, @Nullable Throwable cause) {
         if (failure == null) {
-            failure = new Failure(
+            failure = new SimulationFailure(
                     seed,
-                    ", step " + steps + ": " + why + "\nRepeat it by -Dsimulation.seed=" + seed
+                    ", step " + steps + ": " + reason + "\nRepeat it by -Dsimulation.seed=" + seed
                             + "\nThe last steps: seconds, thread, what it does next\n"
                             + String.join("\n", lastSteps()),
                     cause);
         }
-        over = true;
+        stopped = true;
     }
 
     /** Costs as much as many steps, because the whole JVM stands still meanwhile. */
     private static boolean holdsMonitor() {
-        long[] me = {Thread.currentThread().getId()};
+        long[] threadIds = {Thread.currentThread().getId()};
         return ManagementFactory.getThreadMXBean()
-                        .getThreadInfo(me, true, false)[0]
+                        .getThreadInfo(threadIds, true, false)[0]
                         .getLockedMonitors()
                         .length
                 > 0;
     }
 
     /** Called by the thread that waits for the end of the run, which is not part of the simulation. */
-    private Failure stuck() {
+    private SimulationFailure stuckFailure() {
         Task task = running;
         Thread thread = task == null ? null : task.thread;
         if (task == null || thread == null) {
-            return new Failure(seed, ": no thread could be started", null);
+            return new SimulationFailure(seed, ": no thread could be started", null);
         }
-        IllegalStateException place = new IllegalStateException("it is here");
-        place.setStackTrace(thread.getStackTrace());
-        return new Failure(
+        IllegalStateException location = new IllegalStateException("it is here");
+        location.setStackTrace(thread.getStackTrace());
+        return new SimulationFailure(
                 seed,
                 ": " + task.name + " does not get on. It waits for a lock whose owner waits, or by other means than its"
                         + " Time's, or it has no end",
-                place);
+                location);
     }
 
     /** One thread. */
@@ -489,7 +492,7 @@ final class Scheduler {
             return name;
         }
 
-        boolean ended() {
+        boolean hasEnded() {
             return ended;
         }
 
@@ -498,37 +501,37 @@ final class Scheduler {
             interrupted = true;
         }
 
-        private boolean dead() {
-            return over || process.crashed();
+        private boolean isDead() {
+            return stopped || process.hasCrashed();
         }
 
-        private boolean mayRun() {
+        private boolean canRun() {
             return interrupted || deadline <= now || condition.getAsBoolean();
         }
 
-        private String place() {
+        private String describeLastStep() {
             return "\n  " + name
                     + trace.stream()
-                            .filter(step -> step.who().equals(name))
-                            .reduce((earlier, later) -> later)
-                            .map(step -> ": " + step.words())
+                            .filter(step -> step.threadName().equals(name))
+                            .reduce((previous, latest) -> latest)
+                            .map(step -> ": " + step.message())
                             .orElse("");
         }
 
         /** Hands the baton on, and returns when this thread has it again. */
-        private void handTo(Task next) {
+        private void switchTo(Task next) {
             if (next != this) {
                 // A thread whose interrupt flag is set would not sleep.
-                boolean flagged = Thread.interrupted();
+                boolean wasInterrupted = Thread.interrupted();
                 next.wake();
                 while (running != this) {
                     LockSupport.park(this);
-                    flagged |= Thread.interrupted();
+                    wasInterrupted |= Thread.interrupted();
                 }
-                interrupted |= flagged;
+                interrupted |= wasInterrupted;
             }
-            if (dead()) {
-                throw new Crashed();
+            if (isDead()) {
+                throw new ProcessCrashedError();
             }
             if (interrupted) {
                 interrupted = false;
@@ -537,37 +540,37 @@ final class Scheduler {
         }
 
         private void wake() {
-            Thread begun = thread;
+            Thread existingThread = thread;
             running = this;
-            if (begun == null) {
+            if (existingThread == null) {
                 THREADS.execute(this);
             } else {
-                LockSupport.unpark(begun);
+                LockSupport.unpark(existingThread);
             }
         }
 
         @Override
         public void run() {
             thread = Thread.currentThread();
-            OF_THREAD.set(Scheduler.this);
+            CURRENT.set(Scheduler.this);
             try {
-                if (!dead()) {
+                if (!isDead()) {
                     work.run();
                 }
-            } catch (Crashed e) {
+            } catch (ProcessCrashedError e) {
                 // This is expected.
             } catch (Throwable e) {
-                if (!dead()) {
+                if (!isDead()) {
                     fail(name + " ended by " + e, e);
                 }
             }
-            OF_THREAD.remove();
+            CURRENT.remove();
             ended = true;
             tasks.remove(this);
             if (tasks.isEmpty()) {
                 finished.countDown();
             } else {
-                next().wake();
+                pickNext().wake();
             }
         }
     }

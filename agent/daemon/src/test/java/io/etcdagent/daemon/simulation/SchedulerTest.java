@@ -19,51 +19,52 @@ class SchedulerTest {
 
     /** A check, a hand-over, and an action based on the check: in some order, both threads act. */
     @Test
-    void aRaceIsFoundAndItsSeedFindsItAgain() {
-        Scheduler.Story race = scheduler -> {
+    void run_raceCondition_isFoundAndReproducedBySeed() {
+        Scheduler.Scenario race = scheduler -> {
             int[] count = {0};
-            SimulatedTime time = scheduler.process("a");
+            SimulatedTime time = scheduler.newProcess("a");
             Runnable increment = () -> {
-                int before = count[0];
-                scheduler.handOver("has read");
-                count[0] = before + 1;
+                int value = count[0];
+                scheduler.yieldToOthers("has read");
+                count[0] = value + 1;
             };
-            Time.Worker one = time.start("one", increment);
-            Time.Worker two = time.start("two", increment);
-            one.join(SECOND);
-            two.join(SECOND);
+            Time.Worker first = time.start("one", increment);
+            Time.Worker second = time.start("two", increment);
+            first.join(SECOND);
+            second.join(SECOND);
             assertEquals(2, count[0]);
         };
-        List<Long> found = new ArrayList<>();
+        List<Long> failingSeeds = new ArrayList<>();
         for (long seed = 0; seed < 50; seed++) {
             try {
                 Scheduler.run(seed, race);
-            } catch (Scheduler.Failure e) {
-                found.add(seed);
+            } catch (Scheduler.SimulationFailure e) {
+                failingSeeds.add(seed);
             }
         }
-        assertFalse(found.isEmpty() || found.size() == 50, found.toString());
-        Scheduler.Failure again = assertThrows(Scheduler.Failure.class, () -> Scheduler.run(found.get(0), race));
-        assertTrue(again.getMessage().contains("-Dsimulation.seed=" + found.get(0)), again.getMessage());
-        assertTrue(again.getMessage().contains("a/two"), again.getMessage());
+        assertFalse(failingSeeds.isEmpty() || failingSeeds.size() == 50, failingSeeds.toString());
+        Scheduler.SimulationFailure replayed =
+                assertThrows(Scheduler.SimulationFailure.class, () -> Scheduler.run(failingSeeds.get(0), race));
+        assertTrue(replayed.getMessage().contains("-Dsimulation.seed=" + failingSeeds.get(0)), replayed.getMessage());
+        assertTrue(replayed.getMessage().contains("a/two"), replayed.getMessage());
     }
 
     @Test
-    void aCrashEndsEveryThreadWhereItWaitsAndNothingOfItGoesOn() {
+    void crash_terminatesAllThreadsOfProcess() {
         Scheduler.run(1, scheduler -> {
-            List<String> done = new ArrayList<>();
-            SimulatedTime time = scheduler.process("a");
+            List<String> events = new ArrayList<>();
+            SimulatedTime time = scheduler.newProcess("a");
             Time.Signal never = time.signal();
             time.start("waits", () -> {
                 try {
                     never.await(Duration.ofDays(1));
-                    done.add("woken");
+                    events.add("woken");
                 } catch (InterruptedException e) {
-                    done.add("interrupted");
+                    events.add("interrupted");
                 } finally {
-                    done.add("unwound");
+                    events.add("unwound");
                     never.raise();
-                    done.add("touched the world");
+                    events.add("touched the world");
                 }
             });
             time.start("works", () -> {
@@ -73,34 +74,34 @@ class SchedulerTest {
             });
             scheduler.sleep(SECOND, "lets it work");
             time.crash();
-            assertEquals(List.of("unwound"), done);
+            assertEquals(List.of("unwound"), events);
 
-            SimulatedTime next = scheduler.process("a");
-            Time.Worker again = next.start("again", () -> done.add("again"));
-            assertTrue(again.join(SECOND));
-            assertEquals(List.of("unwound", "again"), done);
+            SimulatedTime next = scheduler.newProcess("a");
+            Time.Worker restarted = next.start("again", () -> events.add("again"));
+            assertTrue(restarted.join(SECOND));
+            assertEquals(List.of("unwound", "again"), events);
         });
     }
 
     @Test
-    void whoCrashesItselfGetsNoFurther() {
+    void crash_fromOwnThread_doesNotReturn() {
         Scheduler.run(1, scheduler -> {
-            List<String> done = new ArrayList<>();
-            SimulatedTime time = scheduler.process("a");
+            List<String> events = new ArrayList<>();
+            SimulatedTime time = scheduler.newProcess("a");
             time.start("works", () -> {
                 time.crash();
-                done.add("goes on");
+                events.add("goes on");
             });
             scheduler.sleep(SECOND, "waits");
-            assertEquals(List.of(), done);
+            assertEquals(List.of(), events);
         });
     }
 
     @Test
-    void aFrozenProcessSleepsThroughItsDeadlines() {
+    void freeze_delaysExpiredDeadlines() {
         Scheduler.run(1, scheduler -> {
             List<Long> seconds = new ArrayList<>();
-            SimulatedTime time = scheduler.process("a");
+            SimulatedTime time = scheduler.newProcess("a");
             time.start("ticks", () -> {
                 for (int i = 0; i < 3; i++) {
                     scheduler.sleep(SECOND, "ticks");
@@ -115,14 +116,15 @@ class SchedulerTest {
     }
 
     @Test
-    void aThreadThatEndsByAnExceptionFailsTheRun() {
-        Scheduler.Story defect = scheduler -> {
-            scheduler.process("a").start("breaks", () -> {
+    void run_uncaughtException_fails() {
+        Scheduler.Scenario scenario = scheduler -> {
+            scheduler.newProcess("a").start("breaks", () -> {
                 throw new IllegalStateException("a defect");
             });
             scheduler.sleep(SECOND, "waits");
         };
-        Scheduler.Failure failure = assertThrows(Scheduler.Failure.class, () -> Scheduler.run(1, defect));
+        Scheduler.SimulationFailure failure =
+                assertThrows(Scheduler.SimulationFailure.class, () -> Scheduler.run(1, scenario));
         assertInstanceOf(IllegalStateException.class, failure.getCause());
         assertTrue(failure.getMessage().contains("a/breaks ended by"), failure.getMessage());
     }

@@ -64,7 +64,7 @@ final class SimulatedAgent {
 
     /** Creates the member cache of a host, which survives restarts of its agent. */
     static MemberCache memberCache(Scheduler scheduler) {
-        return new MemberCache(NO_DIRECTORY, scheduler.process("disk"));
+        return new MemberCache(NO_DIRECTORY, scheduler.newProcess("disk"));
     }
 
     /**

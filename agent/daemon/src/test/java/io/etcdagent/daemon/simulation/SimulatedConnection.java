@@ -14,8 +14,8 @@ import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.etcd.MemberStatus;
 import io.etcdagent.daemon.etcd.Transaction;
-import io.etcdagent.daemon.simulation.KeyStore.Refused;
 import io.etcdagent.daemon.simulation.SimulatedEtcd.Node;
+import io.etcdagent.daemon.simulation.SimulatedKeyStore.RejectedException;
 import io.etcdagent.protocol.RolesView;
 import io.etcdagent.protocol.UsersView;
 import java.net.URI;
@@ -28,16 +28,16 @@ import java.util.function.Consumer;
 /** What a process on one host sees of one member. Calls take time, and can get lost in both directions. */
 final class SimulatedConnection implements EtcdConnection {
 
-    private static final Duration FASTEST = Duration.ofNanos(200_000);
+    private static final Duration MIN_LATENCY = Duration.ofNanos(200_000);
 
     /** Slower than most networks, so that an agent sends fewer requests while it waits for something. */
-    private static final Duration SLOWEST = Duration.ofMillis(50);
+    private static final Duration MAX_LATENCY = Duration.ofMillis(50);
 
-    private static final Duration LOOK_AGAIN = Duration.ofMillis(100);
+    private static final Duration POLL_INTERVAL = Duration.ofMillis(100);
 
     /** What the member does, at a single moment, when it has received a request. */
-    private interface Deed<T> {
-        T make() throws Refused;
+    private interface Handler<T> {
+        T handle() throws RejectedException;
     }
 
     private final Node member;
@@ -47,7 +47,7 @@ final class SimulatedConnection implements EtcdConnection {
     private final SimulatedTime process;
 
     /** The run of the member in which it last reported its cluster; -1 before. */
-    private int heardIn = -1;
+    private int statusEpoch = -1;
 
     SimulatedConnection(Node member, String host, SimulatedEtcd etcd, Scheduler scheduler, SimulatedTime process) {
         this.member = member;
@@ -64,35 +64,35 @@ final class SimulatedConnection implements EtcdConnection {
      * sent it: that may be frozen meanwhile, or gone.
      */
     private final class Request<T> {
-        private final Object what;
-        private final long end;
+        private final Object description;
+        private final long deadlineNanos;
         private final BooleanSupplier ready;
-        private final Deed<T> deed;
-        private final boolean lost = etcd.losesCall();
-        private Optional<T> answer = Optional.empty();
+        private final Handler<T> handler;
+        private final boolean lost = etcd.shouldLoseCall();
+        private Optional<T> response = Optional.empty();
         private Optional<EtcdException> failure = Optional.empty();
 
-        private Request(Object what, long end, BooleanSupplier ready, Deed<T> deed) {
-            this.what = what;
-            this.end = end;
+        private Request(Object description, long deadlineNanos, BooleanSupplier ready, Handler<T> handler) {
+            this.description = description;
+            this.deadlineNanos = deadlineNanos;
             this.ready = ready;
-            this.deed = deed;
+            this.handler = handler;
         }
 
-        private boolean isAnswered() {
-            return answer.isPresent() || failure.isPresent();
+        private boolean isComplete() {
+            return response.isPresent() || failure.isPresent();
         }
 
         private void send() {
             if (!lost || scheduler.random().nextBoolean()) {
-                scheduler.after(way(), this::arrive);
+                scheduler.schedule(randomLatency(), this::arrive);
             }
         }
 
         private void arrive() {
-            if (etcd.linked(host, member.host())) {
-                if (member.listens()) {
-                    handle(member.run());
+            if (etcd.isConnected(host, member.host())) {
+                if (member.isListening()) {
+                    handle(member.epoch());
                 } else {
                     failure = Optional.of(unreachable("connection refused; nothing listens there"));
                 }
@@ -100,83 +100,86 @@ final class SimulatedConnection implements EtcdConnection {
         }
 
         /** Carries out the request as soon as the member can. */
-        private void handle(int run) {
-            if (member.run() != run) {
+        private void handle(int epoch) {
+            if (member.epoch() != epoch) {
                 failure = Optional.of(unreachable("it closed the connection: it stopped"));
             } else if (ready.getAsBoolean()) {
-                Optional<T> done = Optional.empty();
-                Optional<EtcdException> refusal = Optional.empty();
+                Optional<T> result = Optional.empty();
+                Optional<EtcdException> error = Optional.empty();
                 try {
-                    done = Optional.of(deed.make());
-                } catch (Refused e) {
-                    refusal = Optional.of(refused(e));
+                    result = Optional.of(handler.handle());
+                } catch (RejectedException e) {
+                    error = Optional.of(rejected(e));
                 }
-                scheduler.note(
+                scheduler.record(
                         member.host(),
                         "answers:",
-                        what,
-                        refusal.<Object>map(EtcdException::getMessage).orElse(done));
-                reply(run, done, refusal);
-            } else if (scheduler.nanos() < end) {
-                scheduler.after(LOOK_AGAIN, () -> handle(run));
+                        description,
+                        error.<Object>map(EtcdException::getMessage).orElse(result));
+                reply(epoch, result, error);
+            } else if (scheduler.nanos() < deadlineNanos) {
+                scheduler.schedule(POLL_INTERVAL, () -> handle(epoch));
             }
         }
 
-        private void reply(int run, Optional<T> done, Optional<EtcdException> refusal) {
-            scheduler.after(way(), () -> {
-                if (member.run() != run) {
+        private void reply(int epoch, Optional<T> result, Optional<EtcdException> error) {
+            scheduler.schedule(randomLatency(), () -> {
+                if (member.epoch() != epoch) {
                     failure = Optional.of(unreachable("it closed the connection: it stopped"));
-                } else if (!lost && etcd.linked(host, member.host())) {
-                    answer = done;
-                    failure = refusal;
+                } else if (!lost && etcd.isConnected(host, member.host())) {
+                    response = result;
+                    failure = error;
                 }
             });
         }
 
-        private EtcdException unreachable(String why) {
-            return new EtcdException(Kind.UNREACHABLE, endpoint() + ": \"" + what + "\" failed: " + why);
+        private EtcdException unreachable(String cause) {
+            return new EtcdException(Kind.UNREACHABLE, endpoint() + ": \"" + description + "\" failed: " + cause);
         }
 
-        private EtcdException refused(Refused why) {
-            String message = endpoint() + ": \"" + what + "\" was refused: " + why.getMessage();
-            return new EtcdException(why.kind(), message, why);
+        private EtcdException rejected(RejectedException cause) {
+            String message = endpoint() + ": \"" + description + "\" was refused: " + cause.getMessage();
+            return new EtcdException(cause.kind(), message, cause);
         }
     }
 
-    private Duration way() {
-        return scheduler.between(FASTEST, SLOWEST);
+    private Duration randomLatency() {
+        return scheduler.randomDuration(MIN_LATENCY, MAX_LATENCY);
     }
 
     /**
      * Makes a call.
      *
-     * @param what describes the call; must not change later
+     * @param description describes the call; must not change later
      * @param ready whether the member can carry it out now; until then the client has to wait
      */
-    private <T> T call(Object what, Duration deadline, BooleanSupplier ready, Deed<T> deed) throws EtcdException {
+    private <T> T call(Object description, Duration timeout, BooleanSupplier ready, Handler<T> handler)
+            throws EtcdException {
         // A process that has crashed sends nothing more, whatever its finally blocks try.
-        scheduler.current();
-        Request<T> request = new Request<>(what, scheduler.later(deadline), ready, deed);
+        scheduler.currentTask();
+        Request<T> request = new Request<>(description, scheduler.deadlineAfter(timeout), ready, handler);
         request.send();
-        scheduler.waitUntil(request::isAnswered, deadline, "asks", member.host(), what);
+        scheduler.waitUntil(request::isComplete, timeout, "asks", member.host(), description);
         if (Thread.currentThread().isInterrupted()) {
             // As in gRPC: the call is cancelled, and the interrupt flag stays set.
             throw request.unreachable("interrupted");
         }
         // After it was frozen, a process finds both an answer and a deadline that has passed. It may see either first.
-        boolean late = scheduler.nanos() >= request.end && scheduler.random().nextBoolean();
-        if (!request.isAnswered() || late) {
+        boolean timedOutFirst =
+                scheduler.nanos() >= request.deadlineNanos && scheduler.random().nextBoolean();
+        if (!request.isComplete() || timedOutFirst) {
             throw new EtcdException(
-                    Kind.TIMEOUT, endpoint() + ": no answer to \"" + what + "\" within " + deadline.toMillis() + " ms");
+                    Kind.TIMEOUT,
+                    endpoint() + ": no answer to \"" + description + "\" within " + timeout.toMillis() + " ms");
         }
         if (request.failure.isPresent()) {
             throw request.failure.get();
         }
-        return request.answer.orElseThrow();
+        return request.response.orElseThrow();
     }
 
-    private <T> T throughQuorum(Object what, Duration deadline, Deed<T> deed) throws EtcdException {
-        return call(what, deadline, member::hasQuorum, deed);
+    private <T> T callWithQuorum(Object description, Duration timeout, Handler<T> handler) throws EtcdException {
+        return call(description, timeout, member::hasQuorum, handler);
     }
 
     // The calls.
@@ -187,78 +190,78 @@ final class SimulatedConnection implements EtcdConnection {
     }
 
     @Override
-    public MemberList members(Duration deadline) throws EtcdException {
-        return call("list members", deadline, member::answers, etcd::members);
+    public MemberList members(Duration timeout) throws EtcdException {
+        return call("list members", timeout, member::isReady, etcd::members);
     }
 
     @Override
-    public MemberStatus status(Duration deadline) throws EtcdException {
-        return call("status", deadline, member::answers, () -> {
-            heardIn = member.run();
+    public MemberStatus status(Duration timeout) throws EtcdException {
+        return call("status", timeout, member::isReady, () -> {
+            statusEpoch = member.epoch();
             return etcd.status(member);
         });
     }
 
     @Override
     public Optional<ClusterId> cachedClusterId() {
-        return heardIn == member.run() ? Optional.of(SimulatedEtcd.CLUSTER) : Optional.empty();
+        return statusEpoch == member.epoch() ? Optional.of(SimulatedEtcd.CLUSTER_ID) : Optional.empty();
     }
 
     @Override
-    public void linearizableRead(Duration deadline) throws EtcdException {
-        revision(deadline);
+    public void linearizableRead(Duration timeout) throws EtcdException {
+        revision(timeout);
     }
 
     @Override
-    public List<Alarm> alarms(Duration deadline) throws EtcdException {
-        return throughQuorum("list alarms", deadline, etcd::alarms);
+    public List<Alarm> alarms(Duration timeout) throws EtcdException {
+        return callWithQuorum("list alarms", timeout, etcd::alarms);
     }
 
     @Override
-    public void moveLeader(MemberId to, Duration deadline) throws EtcdException {
-        throughQuorum("move leadership to " + to, deadline, () -> {
-            etcd.moveLeader(member, to);
+    public void moveLeader(MemberId target, Duration timeout) throws EtcdException {
+        callWithQuorum("move leadership to " + target, timeout, () -> {
+            etcd.moveLeader(member, target);
             return "done";
         });
     }
 
     @Override
-    public long revision(Duration deadline) throws EtcdException {
-        long read = throughQuorum(
-                "ask for the revision", deadline, () -> etcd.keys().revision());
-        etcd.noteRead(host, member, read);
-        return read;
+    public long revision(Duration timeout) throws EtcdException {
+        long readRevision = callWithQuorum(
+                "ask for the revision", timeout, () -> etcd.keys().revision());
+        etcd.recordRead(host, member, readRevision);
+        return readRevision;
     }
 
     @Override
-    public Optional<KeyValue> get(String key, Duration deadline) throws EtcdException {
-        return throughQuorum("get " + key, deadline, () -> etcd.keys().get(key));
+    public Optional<KeyValue> get(String key, Duration timeout) throws EtcdException {
+        return callWithQuorum("get " + key, timeout, () -> etcd.keys().get(key));
     }
 
     @Override
-    public List<KeyValue> list(String prefix, Duration deadline) throws EtcdException {
-        return throughQuorum(
-                "list keys under " + prefix, deadline, () -> etcd.keys().list(prefix));
+    public List<KeyValue> list(String prefix, Duration timeout) throws EtcdException {
+        return callWithQuorum(
+                "list keys under " + prefix, timeout, () -> etcd.keys().list(prefix));
     }
 
     @Override
-    public Transaction.Outcome commit(Transaction transaction, Duration deadline) throws EtcdException {
-        return throughQuorum(transaction, deadline, () -> etcd.commit(transaction));
+    public Transaction.Outcome commit(Transaction transaction, Duration timeout) throws EtcdException {
+        return callWithQuorum(transaction, timeout, () -> etcd.commit(transaction));
     }
 
     @Override
-    public LeaseId grantLease(Duration timeToLive, Duration deadline) throws EtcdException {
-        return throughQuorum("grant a lease", deadline, () -> new LeaseId(etcd.grant(timeToLive)));
+    public LeaseId grantLease(Duration timeToLive, Duration timeout) throws EtcdException {
+        return callWithQuorum("grant a lease", timeout, () -> new LeaseId(etcd.grant(timeToLive)));
     }
 
     @Override
-    public Duration keepAlive(LeaseId lease, Duration deadline) throws EtcdException {
-        return call("renew lease " + lease, deadline, member::hearsLeader, () -> etcd.keepAlive(lease.value()));
+    public Duration keepAlive(LeaseId lease, Duration timeout) throws EtcdException {
+        return call("renew lease " + lease, timeout, member::isConnectedToLeader, () -> etcd.keepAlive(lease.value()));
     }
 
     @Override
-    public void revokeLease(LeaseId lease, Duration deadline) throws EtcdException {
-        throughQuorum("revoke lease " + lease, deadline, () -> {
+    public void revokeLease(LeaseId lease, Duration timeout) throws EtcdException {
+        callWithQuorum("revoke lease " + lease, timeout, () -> {
             etcd.expire(lease.value());
             return "done";
         });
@@ -278,72 +281,72 @@ final class SimulatedConnection implements EtcdConnection {
     }
 
     @Override
-    public void disarm(Alarm alarm, Duration deadline) {
+    public void disarm(Alarm alarm, Duration timeout) {
         throw notSimulated();
     }
 
     @Override
-    public Member addMember(List<URI> peerUrls, boolean learner, Duration deadline) {
+    public Member addMember(List<URI> peerUrls, boolean learner, Duration timeout) {
         throw notSimulated();
     }
 
     @Override
-    public MemberList removeMember(MemberId id, Duration deadline) {
+    public MemberList removeMember(MemberId id, Duration timeout) {
         throw notSimulated();
     }
 
     @Override
-    public MemberList promoteMember(MemberId learner, Duration deadline) {
+    public MemberList promoteMember(MemberId learner, Duration timeout) {
         throw notSimulated();
     }
 
     @Override
-    public void defragment(Duration deadline) {
+    public void defragment(Duration timeout) {
         throw notSimulated();
     }
 
     @Override
-    public KvHash hashKv(long revision, Duration deadline) {
+    public KvHash hashKv(long revision, Duration timeout) {
         throw notSimulated();
     }
 
     @Override
-    public void compact(long revision, Duration deadline) {
+    public void compact(long revision, Duration timeout) {
         throw notSimulated();
     }
 
     @Override
-    public void snapshot(SnapshotReceiver to, Duration deadline, Duration progress) {
+    public void snapshot(SnapshotReceiver target, Duration timeout, Duration progress) {
         throw notSimulated();
     }
 
     @Override
-    public Optional<KeyPage> page(PageRequest request, int mostBytes, Duration deadline, Consumer<Runnable> canceller) {
+    public Optional<KeyPage> page(PageRequest request, int maxBytes, Duration timeout, Consumer<Runnable> canceller) {
         throw notSimulated();
     }
 
     @Override
-    public WatchStream changes(byte[] prefix, long fromRevision, Duration deadline) {
+    public WatchStream changes(byte[] prefix, long fromRevision, Duration timeout) {
         throw notSimulated();
     }
 
     @Override
-    public List<LeaseId> leases(Duration deadline) {
+    public List<LeaseId> leases(Duration timeout) {
         throw notSimulated();
     }
 
     @Override
-    public LeaseInfo lease(LeaseId lease, Duration deadline) {
+    public LeaseInfo lease(LeaseId lease, Duration timeout) {
         throw notSimulated();
     }
 
     @Override
-    public UsersView users(Duration deadline) {
+    public UsersView users(Duration timeout) {
         throw notSimulated();
     }
 
     @Override
-    public RolesView roles(Duration deadline) {
+    public RolesView roles(Duration timeout) {
         throw notSimulated();
     }
 }

@@ -16,33 +16,34 @@ import java.util.function.Consumer;
 final class SimulatedDisk implements OperationStore {
 
     private final Scheduler scheduler;
-    private Optional<OperationCheckpoint> written = Optional.empty();
+    private Optional<OperationCheckpoint> stored = Optional.empty();
     private long writtenAt;
-    private Consumer<OperationCheckpoint> beforeWrite = entry -> {};
-    private int refusals;
+    private Consumer<OperationCheckpoint> beforeWrite = checkpoint -> {};
+    private int failuresLeft;
 
     SimulatedDisk(Scheduler scheduler) {
         this.scheduler = scheduler;
     }
 
     /** Gets each entry that an agent is about to write, on the agent's thread. */
-    void beforeWrite(Consumer<OperationCheckpoint> look) {
-        beforeWrite = look;
+    void beforeWrite(Consumer<OperationCheckpoint> listener) {
+        beforeWrite = listener;
     }
 
     /** Rejects this many of the next writes, as a full disk does. */
-    void refuse(int writes) {
-        refusals = writes;
+    void failNextWrites(int writes) {
+        failuresLeft = writes;
     }
 
     /** The present entry, for observers outside the agent. */
-    Optional<OperationCheckpoint> last() {
-        return written;
+    Optional<OperationCheckpoint> storedCheckpoint() {
+        return stored;
     }
 
     /** Whether an agent that finds this entry knows that etcd may be down because of a stop. */
-    boolean tellsOfStop() {
-        return written.filter(entry -> entry.state() == OperationState.RUNNING && entry.phase() == Phase.STOP)
+    boolean isInStopPhase() {
+        return stored.filter(
+                        checkpoint -> checkpoint.state() == OperationState.RUNNING && checkpoint.phase() == Phase.STOP)
                 .isPresent();
     }
 
@@ -51,27 +52,27 @@ final class SimulatedDisk implements OperationStore {
     }
 
     /** Loses everything that was written. */
-    void lose() {
-        written = Optional.empty();
+    void wipe() {
+        stored = Optional.empty();
     }
 
     @Override
     public Optional<OperationCheckpoint> read() {
-        scheduler.note("reads its journal");
-        return written;
+        scheduler.record("reads its journal");
+        return stored;
     }
 
     @Override
-    public void write(OperationCheckpoint entry) throws OperationStoreException {
-        beforeWrite.accept(entry);
-        scheduler.handOver("writes its journal:", entry);
-        if (refusals > 0) {
-            refusals--;
-            IOException full = new IOException("No space left on device");
-            throw new OperationStoreException("the journal cannot be written: " + full.getMessage(), full);
+    public void write(OperationCheckpoint checkpoint) throws OperationStoreException {
+        beforeWrite.accept(checkpoint);
+        scheduler.yieldToOthers("writes its journal:", checkpoint);
+        if (failuresLeft > 0) {
+            failuresLeft--;
+            IOException cause = new IOException("No space left on device");
+            throw new OperationStoreException("the journal cannot be written: " + cause.getMessage(), cause);
         }
-        written = Optional.of(entry);
+        stored = Optional.of(checkpoint);
         writtenAt = scheduler.nanos();
-        scheduler.handOver("syncs its journal");
+        scheduler.yieldToOthers("syncs its journal");
     }
 }

@@ -11,7 +11,7 @@ import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.etcd.MemberStatus;
 import io.etcdagent.daemon.etcd.Transaction;
-import io.etcdagent.daemon.simulation.KeyStore.Refused;
+import io.etcdagent.daemon.simulation.SimulatedKeyStore.RejectedException;
 import java.net.URI;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -29,22 +29,22 @@ import java.util.stream.Stream;
  * An etcd cluster in memory, with one member on each simulated host. For agents that restart members, it behaves like
  * etcd 3.5: {@code SimulatedEtcdIT} compares it with a real one. No members are added or removed.
  *
- * <p>What the members have agreed on exists only once, in {@link KeyStore} and in the fields of this class. Each member
+ * <p>What the members have agreed on exists only once, in {@link SimulatedKeyStore} and in the fields of this class. Each member
  * only knows how far it has followed, and which leader it has. A request is answered if a leader with a quorum stands
  * behind the member that was asked. It is then carried out at a single moment, so reads are linearizable.
  */
 final class SimulatedEtcd {
 
-    static final ClusterId CLUSTER = new ClusterId(0xe7cdL);
+    static final ClusterId CLUSTER_ID = new ClusterId(0xe7cdL);
 
     /** How long it takes to replace a lost leader: etcd's election timeout of one second, and up to twice that. */
-    private static final Duration ELECTION = Duration.ofSeconds(1);
+    private static final Duration ELECTION_TIMEOUT = Duration.ofSeconds(1);
 
-    private static final Duration HEARTBEAT = Duration.ofMillis(100);
+    private static final Duration HEARTBEAT_INTERVAL = Duration.ofMillis(100);
 
-    private static final Duration LONGEST_BOOT = Duration.ofSeconds(3);
+    private static final Duration MAX_BOOT_TIME = Duration.ofSeconds(3);
 
-    private static final Duration EXPIRED_LEASES_EVERY = Duration.ofMillis(500);
+    private static final Duration LEASE_EXPIRY_INTERVAL = Duration.ofMillis(500);
 
     /** The state of the etcd on a host. */
     enum Phase {
@@ -64,9 +64,9 @@ final class SimulatedEtcd {
         private int exitStatus;
 
         /** Counts its starts and ends. */
-        private int run;
+        private int epoch;
 
-        private int starts = 1;
+        private int startCount = 1;
         private MemberId leader = MemberId.NONE;
         private long applied;
 
@@ -90,13 +90,13 @@ final class SimulatedEtcd {
             return phase;
         }
 
-        int run() {
-            return run;
+        int epoch() {
+            return epoch;
         }
 
         /** How often it was started. */
-        int starts() {
-            return starts;
+        int startCount() {
+            return startCount;
         }
 
         /** How it last ended: 0, or the number of the signal. */
@@ -105,39 +105,41 @@ final class SimulatedEtcd {
         }
 
         /** Whether it accepts connections, and takes part in elections. */
-        boolean listens() {
+        boolean isListening() {
             return phase == Phase.JOINING || phase == Phase.READY;
         }
 
         /** Whether it answers clients at all. */
-        boolean answers() {
+        boolean isReady() {
             return phase == Phase.READY;
         }
 
         /** Whether it hears from a leader, which may have lost its quorum. */
-        boolean hearsLeader() {
-            return answers() && leaderOf(this).isPresent();
+        boolean isConnectedToLeader() {
+            return isReady() && reachableLeader(this).isPresent();
         }
 
         /** Whether a quorum stands behind an answer that it gives now. */
         boolean hasQuorum() {
-            return answers()
-                    && leaderOf(this).filter(SimulatedEtcd.this::hasQuorum).isPresent();
+            return isReady()
+                    && reachableLeader(this)
+                            .filter(SimulatedEtcd.this::hasQuorum)
+                            .isPresent();
         }
 
         /** Whether it has applied everything that was committed up to this index. */
-        boolean hasApplied(long upTo) {
-            return applied >= upTo;
+        boolean hasApplied(long minIndex) {
+            return applied >= minIndex;
         }
     }
 
     private record Lease(Duration timeToLive, long expiresAt) {}
 
     /** The revision that a read returned, and when. */
-    record Read(long revision, long heardAt) {}
+    record Read(long revision, long receivedAtNanos) {}
 
     private final Scheduler scheduler;
-    private final KeyStore keys = new KeyStore(this::tellWatches);
+    private final SimulatedKeyStore keys = new SimulatedKeyStore(this::notifyWatches);
     private final Map<String, Node> nodes = new LinkedHashMap<>();
     private final MemberList members;
     private final Map<Long, Lease> leases = new TreeMap<>();
@@ -149,15 +151,15 @@ final class SimulatedEtcd {
     private long index = 10;
     private long committedAt;
     private final Map<String, Read> reads = new HashMap<>();
-    private double lostCalls;
+    private double lossRate;
 
     /** A running cluster with a leader, and with one member on each of these hosts. */
     SimulatedEtcd(Scheduler scheduler, List<String> hosts) {
         this.scheduler = scheduler;
         hosts.forEach(host -> nodes.put(host, new Node(host)));
         members = new MemberList(
-                CLUSTER, nodes.values().stream().map(node -> node.member).toList());
-        settle();
+                CLUSTER_ID, nodes.values().stream().map(node -> node.member).toList());
+        converge();
     }
 
     // What a story does to the cluster, and sees of it.
@@ -194,12 +196,12 @@ final class SimulatedEtcd {
     }
 
     /** The last linearizable read that a process on one host made through a member. */
-    Optional<Read> lastRead(String by, String member) {
-        return Optional.ofNullable(reads.get(by + " " + member));
+    Optional<Read> lastRead(String clientHost, String member) {
+        return Optional.ofNullable(reads.get(clientHost + " " + member));
     }
 
-    void noteRead(String by, Node member, long revision) {
-        reads.put(by + " " + member.host, new Read(revision, scheduler.nanos()));
+    void recordRead(String clientHost, Node member, long revision) {
+        reads.put(clientHost + " " + member.host, new Read(revision, scheduler.nanos()));
     }
 
     /** The present keys, whether or not anybody can read them. */
@@ -211,14 +213,14 @@ final class SimulatedEtcd {
     void start(String host) {
         Node node = node(host);
         if (node.phase == Phase.DOWN) {
-            enter(node, Phase.BOOTING);
-            node.starts++;
-            int run = node.run;
-            scheduler.after(scheduler.upTo(LONGEST_BOOT), () -> {
-                if (node.run == run) {
+            transition(node, Phase.BOOTING);
+            node.startCount++;
+            int epoch = node.epoch;
+            scheduler.schedule(scheduler.randomLogDuration(MAX_BOOT_TIME), () -> {
+                if (node.epoch == epoch) {
                     node.phase = Phase.JOINING;
                     // If there is a leader, the member hears from it soon.
-                    settleAfter(leader.filter(this::canLead).isPresent() ? HEARTBEAT : ELECTION);
+                    convergeAfter(leader.filter(this::canLead).isPresent() ? HEARTBEAT_INTERVAL : ELECTION_TIMEOUT);
                 }
             });
         }
@@ -226,48 +228,48 @@ final class SimulatedEtcd {
 
     /** Ends etcd on a host as SIGTERM does: a leader first hands over its leadership. */
     void stop(String host) {
-        enter(node(host), Phase.DOWN);
+        transition(node(host), Phase.DOWN);
         node(host).exitStatus = 0;
-        settle();
+        converge();
     }
 
     /** Ends etcd on a host as SIGKILL or a power cut does. */
     void kill(String host) {
-        enter(node(host), Phase.DOWN);
+        transition(node(host), Phase.DOWN);
         node(host).exitStatus = 9;
-        settleSoon();
+        scheduleConvergence();
     }
 
     /** Cuts the link between two hosts, in both directions. A host always reaches itself. */
-    void cut(String one, String other) {
-        if (!one.equals(other)) {
-            scheduler.note("cuts " + one + " from " + other);
-            cutLinks.add(Set.of(one, other));
-            settleSoon();
+    void partition(String first, String second) {
+        if (!first.equals(second)) {
+            scheduler.record("cuts " + first + " from " + second);
+            cutLinks.add(Set.of(first, second));
+            scheduleConvergence();
         }
     }
 
     /** Cuts a host off from all others. */
     void isolate(String host) {
-        nodes.keySet().forEach(other -> cut(host, other));
+        nodes.keySet().forEach(peer -> partition(host, peer));
     }
 
     /** Repairs all links. */
-    void mendLinks() {
-        scheduler.note("mends all links");
+    void healPartitions() {
+        scheduler.record("mends all links");
         cutLinks.clear();
-        settleSoon();
+        scheduleConvergence();
     }
 
     /** From now on, this share of all calls gets no answer. Half of them are carried out all the same. */
-    void loseCalls(double share) {
-        lostCalls = share;
+    void setLossRate(double rate) {
+        lossRate = rate;
     }
 
     /** Makes another member the leader, if any can lead. */
     void changeLeader() {
         leader = Optional.empty();
-        settle();
+        converge();
     }
 
     void raise(Alarm alarm) {
@@ -279,45 +281,45 @@ final class SimulatedEtcd {
     void expire(long lease) {
         if (leases.remove(lease) != null) {
             commit();
-            keys.deleteKeysOf(lease);
+            keys.deleteLeaseKeys(lease);
         }
     }
 
     // Members and their leader.
 
-    private void enter(Node node, Phase phase) {
-        scheduler.note("etcd on " + node.host + " is " + phase);
+    private void transition(Node node, Phase phase) {
+        scheduler.record("etcd on " + node.host + " is " + phase);
         node.phase = phase;
-        node.run++;
+        node.epoch++;
         node.leader = MemberId.NONE;
     }
 
-    private void settleSoon() {
-        settleAfter(ELECTION);
+    private void scheduleConvergence() {
+        convergeAfter(ELECTION_TIMEOUT);
     }
 
     /** After this time, or up to twice as much. */
-    private void settleAfter(Duration least) {
-        scheduler.after(scheduler.between(least, least.multipliedBy(2)), this::settle);
+    private void convergeAfter(Duration minDelay) {
+        scheduler.schedule(scheduler.randomDuration(minDelay, minDelay.multipliedBy(2)), this::converge);
     }
 
     /**
      * Elects a leader if the last one has lost its quorum, and informs all members that can hear it. Must be called
      * some time after any change that could affect this.
      */
-    private void settle() {
+    private void converge() {
         if (leader.filter(this::canLead).isEmpty()) {
             List<Node> candidates =
                     nodes.values().stream().filter(this::canLead).toList();
             leader = candidates.isEmpty()
                     ? Optional.empty()
                     : Optional.of(candidates.get(scheduler.random().nextInt(candidates.size())));
-            leader.ifPresent(this::beginTerm);
+            leader.ifPresent(this::startTerm);
         }
         for (Node node : nodes.values()) {
-            Optional<Node> heard = leader.filter(leads -> node.listens() && linked(node, leads));
-            node.leader = heard.map(leads -> leads.member.id()).orElse(MemberId.NONE);
-            if (heard.isPresent() && node.phase == Phase.JOINING) {
+            Optional<Node> visibleLeader = leader.filter(current -> node.isListening() && isConnected(node, current));
+            node.leader = visibleLeader.map(current -> current.member.id()).orElse(MemberId.NONE);
+            if (visibleLeader.isPresent() && node.phase == Phase.JOINING) {
                 node.phase = Phase.READY;
                 // The member publishes its client URLs in the log.
                 index++;
@@ -333,39 +335,40 @@ final class SimulatedEtcd {
         });
     }
 
-    private void beginTerm(Node elected) {
-        scheduler.note(elected.host + " leads");
+    private void startTerm(Node elected) {
+        scheduler.record(elected.host + " leads");
         term++;
         index++;
         // Nobody knows how old a lease is, so each gets its full time again (lease/lessor.go, Promote).
-        leases.replaceAll((id, lease) -> renewed(lease.timeToLive(), ELECTION));
+        leases.replaceAll((id, lease) -> newLease(lease.timeToLive(), ELECTION_TIMEOUT));
     }
 
     /** A member that lacks a committed entry gets no votes: in any quorum, one member has that entry. */
     private boolean canLead(Node node) {
-        return node.listens()
+        return node.isListening()
                 && hasQuorum(node)
-                && nodes.values().stream().noneMatch(other -> other.applied > node.applied);
+                && nodes.values().stream().noneMatch(peer -> peer.applied > node.applied);
     }
 
     private boolean hasQuorum(Node node) {
-        int following = 0;
-        for (Node other : nodes.values()) {
-            following += other.listens() && linked(node, other) ? 1 : 0;
+        int voters = 0;
+        for (Node peer : nodes.values()) {
+            voters += peer.isListening() && isConnected(node, peer) ? 1 : 0;
         }
-        return following >= members.quorum();
+        return voters >= members.quorum();
     }
 
-    private Optional<Node> leaderOf(Node node) {
-        return leader.filter(leads -> leads.member.id().equals(node.leader) && leads.listens() && linked(node, leads));
+    private Optional<Node> reachableLeader(Node node) {
+        return leader.filter(current ->
+                current.member.id().equals(node.leader) && current.isListening() && isConnected(node, current));
     }
 
-    private boolean linked(Node one, Node other) {
-        return linked(one.host, other.host);
+    private boolean isConnected(Node first, Node second) {
+        return isConnected(first.host, second.host);
     }
 
-    boolean linked(String one, String other) {
-        return cutLinks.isEmpty() || one.equals(other) || !cutLinks.contains(Set.of(one, other));
+    boolean isConnected(String first, String second) {
+        return cutLinks.isEmpty() || first.equals(second) || !cutLinks.contains(Set.of(first, second));
     }
 
     /** Adds an entry to the log, which a quorum has at once. */
@@ -377,7 +380,8 @@ final class SimulatedEtcd {
 
     private void replicate() {
         for (Node node : nodes.values()) {
-            if (node.listens() && leader.filter(leads -> linked(node, leads)).isPresent()) {
+            if (node.isListening()
+                    && leader.filter(current -> isConnected(node, current)).isPresent()) {
                 node.applied = index;
             }
         }
@@ -386,11 +390,11 @@ final class SimulatedEtcd {
     // For connections. A request that needs a quorum gets here only if there is one.
 
     /** Whether the next call gets lost. */
-    boolean losesCall() {
-        return lostCalls > 0 && scheduler.random().nextDouble() < lostCalls;
+    boolean shouldLoseCall() {
+        return lossRate > 0 && scheduler.random().nextDouble() < lossRate;
     }
 
-    KeyStore keys() {
+    SimulatedKeyStore keys() {
         return keys;
     }
 
@@ -402,14 +406,14 @@ final class SimulatedEtcd {
         MemberId id = node.member.id();
         // A follower learns with the next heartbeat that an entry is committed.
         boolean behind = !node.leader.equals(id)
-                && scheduler.nanos() - committedAt < HEARTBEAT.toNanos()
+                && scheduler.nanos() - committedAt < HEARTBEAT_INTERVAL.toNanos()
                 && scheduler.random().nextBoolean();
         long applied = behind ? node.applied - 1 : node.applied;
         Stream<String> errors = Stream.concat(
                 node.leader.isNone() ? Stream.of("etcdserver: no leader") : Stream.of(),
                 alarms.stream().map(alarm -> "alarm:" + alarm.kind()));
         return new MemberStatus(
-                CLUSTER, id, "3.5.16", node.leader, false, term, applied, applied, 20_480, 20_480, errors.toList());
+                CLUSTER_ID, id, "3.5.16", node.leader, false, term, applied, applied, 20_480, 20_480, errors.toList());
     }
 
     List<Alarm> alarms() {
@@ -418,7 +422,7 @@ final class SimulatedEtcd {
     }
 
     /** Without space, etcd rejects even a transaction that would not reach its put. */
-    Transaction.Outcome commit(Transaction transaction) throws Refused {
+    Transaction.Outcome commit(Transaction transaction) throws RejectedException {
         if (transaction.writes().stream().anyMatch(write -> write.value().isPresent())) {
             requireSpace();
         }
@@ -426,36 +430,36 @@ final class SimulatedEtcd {
         return keys.commit(transaction, leases::containsKey);
     }
 
-    private void requireSpace() throws Refused {
+    private void requireSpace() throws RejectedException {
         if (alarms.stream().anyMatch(alarm -> alarm.kind().equals("NOSPACE"))) {
-            throw new Refused(Kind.NO_SPACE, "mvcc: database space exceeded");
+            throw new RejectedException(Kind.NO_SPACE, "mvcc: database space exceeded");
         }
     }
 
-    long grant(Duration timeToLive) throws Refused {
+    long grant(Duration timeToLive) throws RejectedException {
         requireSpace();
         commit();
         long id = scheduler.random().nextLong() >>> 1 | 1;
-        leases.put(id, renewed(timeToLive, Duration.ZERO));
-        expireInTime(id, timeToLive);
+        leases.put(id, newLease(timeToLive, Duration.ZERO));
+        scheduleExpiry(id, timeToLive);
         return id;
     }
 
-    private Lease renewed(Duration timeToLive, Duration more) {
-        return new Lease(timeToLive, scheduler.later(timeToLive.plus(more)));
+    private Lease newLease(Duration timeToLive, Duration extension) {
+        return new Lease(timeToLive, scheduler.deadlineAfter(timeToLive.plus(extension)));
     }
 
     /** etcd looks for expired leases twice a second; only a leader with a quorum can end one. */
-    private void expireInTime(long id, Duration left) {
-        scheduler.after(left.plus(scheduler.between(Duration.ZERO, EXPIRED_LEASES_EVERY)), () -> {
+    private void scheduleExpiry(long id, Duration delay) {
+        scheduler.schedule(delay.plus(scheduler.randomDuration(Duration.ZERO, LEASE_EXPIRY_INTERVAL)), () -> {
             Lease lease = leases.get(id);
             if (lease != null) {
-                Duration more = Duration.ofNanos(lease.expiresAt() - scheduler.nanos());
-                if (more.isNegative() && leader.filter(this::hasQuorum).isPresent()) {
-                    scheduler.note("a lease expires: " + Long.toHexString(id));
+                Duration remaining = Duration.ofNanos(lease.expiresAt() - scheduler.nanos());
+                if (remaining.isNegative() && leader.filter(this::hasQuorum).isPresent()) {
+                    scheduler.record("a lease expires: " + Long.toHexString(id));
                     expire(id);
                 } else {
-                    expireInTime(id, more.isNegative() ? EXPIRED_LEASES_EVERY : more);
+                    scheduleExpiry(id, remaining.isNegative() ? LEASE_EXPIRY_INTERVAL : remaining);
                 }
             }
         });
@@ -465,12 +469,12 @@ final class SimulatedEtcd {
      * Needs only a leader. If the leader has no quorum, this has no effect, because the next one starts each lease
      * again.
      */
-    Duration keepAlive(long id) throws Refused {
+    Duration keepAlive(long id) throws RejectedException {
         Lease lease = leases.get(id);
         if (lease == null || lease.expiresAt() <= scheduler.nanos()) {
-            throw new Refused(Kind.NOT_FOUND, "requested lease not found");
+            throw new RejectedException(Kind.NOT_FOUND, "requested lease not found");
         }
-        leases.put(id, renewed(lease.timeToLive(), Duration.ZERO));
+        leases.put(id, newLease(lease.timeToLive(), Duration.ZERO));
         return lease.timeToLive();
     }
 
@@ -478,34 +482,34 @@ final class SimulatedEtcd {
         return List.copyOf(leases.keySet());
     }
 
-    void moveLeader(Node from, MemberId to) throws Refused {
+    void moveLeader(Node from, MemberId to) throws RejectedException {
         if (!from.leader.equals(from.member.id())) {
-            throw new Refused(Kind.REFUSED, "not leader");
+            throw new RejectedException(Kind.REFUSED, "not leader");
         }
         Node next = nodes.values().stream()
                 .filter(node -> node.member.id().equals(to))
                 .findFirst()
                 .orElseThrow();
-        if (!canLead(next) || !linked(from, next)) {
-            throw new Refused(Kind.TIMEOUT, "request timed out, leader transfer took too long");
+        if (!canLead(next) || !isConnected(from, next)) {
+            throw new RejectedException(Kind.TIMEOUT, "request timed out, leader transfer took too long");
         }
         leader = Optional.of(next);
-        beginTerm(next);
-        settle();
+        startTerm(next);
+        converge();
     }
 
-    void add(SimulatedWatch watch, Node member) throws Refused {
+    void addWatch(SimulatedWatch watch, Node member) throws RejectedException {
         if (member.leader.isNone()) {
-            throw new Refused(Kind.REFUSED, "no leader");
+            throw new RejectedException(Kind.REFUSED, "no leader");
         }
         watches.put(watch, member);
     }
 
-    void remove(SimulatedWatch watch) {
+    void removeWatch(SimulatedWatch watch) {
         watches.remove(watch);
     }
 
-    private void tellWatches(List<String> changed) {
-        watches.keySet().forEach(watch -> watch.tell(changed, index));
+    private void notifyWatches(List<String> changedKeys) {
+        watches.keySet().forEach(watch -> watch.enqueue(changedKeys, index));
     }
 }

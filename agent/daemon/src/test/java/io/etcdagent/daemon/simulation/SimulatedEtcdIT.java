@@ -30,28 +30,28 @@ import org.junit.jupiter.api.Test;
 /** Runs the same operations on the simulated etcd and on a real one, and compares the answers. */
 class SimulatedEtcdIT {
 
-    private static final Duration CALL = Duration.ofSeconds(10);
+    private static final Duration TIMEOUT = Duration.ofSeconds(10);
     private static final List<String> KEYS = List.of("/a/1", "/a/2", "/a/10", "/b/1", "/b", "/c");
     private static final Alarm NO_SPACE = new Alarm(new MemberId(1), "NOSPACE");
 
-    private static final int OPERATIONS = 800;
+    private static final int OPERATION_COUNT = 800;
 
     /** After this many operations, there is no space left. */
-    private static final int WITH_SPACE = 700;
+    private static final int OPERATIONS_BEFORE_NOSPACE = 700;
 
     /** One of the two, with names for things that each of them numbers in its own way. */
-    private static final class Subject {
+    private static final class Target {
         private final EtcdConnection etcd;
-        private final Consumer<Alarm> raising;
-        private final long begin;
+        private final Consumer<Alarm> alarmRaiser;
+        private final long baseRevision;
         private final List<LeaseId> leases = new ArrayList<>();
         private final List<Watch> watches = new ArrayList<>();
-        private final List<List<String>> watched = new ArrayList<>();
+        private final List<List<String>> watchEvents = new ArrayList<>();
 
-        private Subject(EtcdConnection etcd, Consumer<Alarm> raising) throws EtcdException {
+        private Target(EtcdConnection etcd, Consumer<Alarm> alarmRaiser) throws EtcdException {
             this.etcd = etcd;
-            this.raising = raising;
-            this.begin = etcd.revision(CALL);
+            this.alarmRaiser = alarmRaiser;
+            this.baseRevision = etcd.revision(TIMEOUT);
         }
 
         private LeaseId lease(int number) {
@@ -59,19 +59,19 @@ class SimulatedEtcdIT {
         }
 
         /** A key with its revisions, counted in the same way for both. */
-        private String tell(KeyValue key) {
-            return key.key() + "=" + key.value() + "@" + (key.createRevision() - begin) + ","
-                    + (key.modRevision() - begin) + ",lease" + leases.indexOf(new LeaseId(key.lease()));
+        private String describe(KeyValue key) {
+            return key.key() + "=" + key.value() + "@" + (key.createRevision() - baseRevision) + ","
+                    + (key.modRevision() - baseRevision) + ",lease" + leases.indexOf(new LeaseId(key.lease()));
         }
     }
 
     /** An operation on both, and its answer as text. */
     private interface Operation {
-        String at(Subject subject) throws EtcdException;
+        String apply(Target target) throws EtcdException;
     }
 
     @Test
-    void answersAsARealOneDoes() {
+    void randomOperations_matchRealEtcd() {
         assumeTrue(EtcdBinaries.minorVersion() >= 5, "it is etcd 3.5 that is simulated");
         try (LocalCluster cluster = LocalCluster.plain(1, List.of("--unsafe-no-fsync"));
                 TestConnections connections = TestConnections.plain();
@@ -79,42 +79,42 @@ class SimulatedEtcdIT {
             for (long seed = 0; seed < 2; seed++) {
                 Scheduler.run(seed, scheduler -> {
                     EtcdConnection real = connections.to(cluster.member(0));
-                    real.disarm(NO_SPACE, CALL);
-                    for (KeyValue left : real.list("/", CALL)) {
-                        real.commit(Transaction.begin().delete(left.key()), CALL);
+                    real.disarm(NO_SPACE, TIMEOUT);
+                    for (KeyValue leftover : real.list("/", TIMEOUT)) {
+                        real.commit(Transaction.begin().delete(leftover.key()), TIMEOUT);
                     }
                     SimulatedEtcd etcd = new SimulatedEtcd(scheduler, List.of("host1"));
-                    SimulatedTime process = scheduler.process("agent");
+                    SimulatedTime process = scheduler.newProcess("agent");
                     EtcdConnection simulated =
                             etcd.connections("host1", process).get(etcd.endpoint("host1"));
-                    compare(new Subject(simulated, etcd::raise), new Subject(real, raw::raise), scheduler);
+                    compare(new Target(simulated, etcd::raise), new Target(real, raw::raise), scheduler);
                 });
             }
         }
     }
 
-    private static void compare(Subject simulated, Subject real, Scheduler scheduler) throws Exception {
-        for (int number = 0; number < OPERATIONS; number++) {
-            if (number == WITH_SPACE) {
-                simulated.raising.accept(NO_SPACE);
-                real.raising.accept(NO_SPACE);
+    private static void compare(Target simulated, Target real, Scheduler scheduler) throws Exception {
+        for (int number = 0; number < OPERATION_COUNT; number++) {
+            if (number == OPERATIONS_BEFORE_NOSPACE) {
+                simulated.alarmRaiser.accept(NO_SPACE);
+                real.alarmRaiser.accept(NO_SPACE);
             }
-            Operation operation = any(scheduler.random(), number);
-            assertEquals(answer(operation, real), answer(operation, simulated), "operation " + number);
+            Operation operation = randomOperation(scheduler.random(), number);
+            assertEquals(responseText(operation, real), responseText(operation, simulated), "operation " + number);
         }
         scheduler.sleep(Duration.ofSeconds(1), "lets the watches tell the rest");
-        for (int number = 0; number < simulated.watched.size(); number++) {
-            List<String> told = real.watched.get(number);
-            List<String> expected = simulated.watched.get(number);
-            Await.until("the watch has told all", CALL, told::size, size -> size >= expected.size());
-            assertEquals(told, expected);
+        for (int number = 0; number < simulated.watchEvents.size(); number++) {
+            List<String> realEvents = real.watchEvents.get(number);
+            List<String> expected = simulated.watchEvents.get(number);
+            Await.until("the watch has told all", TIMEOUT, realEvents::size, size -> size >= expected.size());
+            assertEquals(realEvents, expected);
             real.watches.get(number).close();
         }
     }
 
-    private static String answer(Operation operation, Subject subject) {
+    private static String responseText(Operation operation, Target target) {
         try {
-            return operation.at(subject);
+            return operation.apply(target);
         } catch (EtcdException e) {
             // Both reject requests with etcd's own messages. Only for things that do not exist, there are several
             // messages.
@@ -124,77 +124,77 @@ class SimulatedEtcdIT {
         }
     }
 
-    private static Operation any(Random random, int number) {
+    private static Operation randomOperation(Random random, int number) {
         String key = KEYS.get(random.nextInt(KEYS.size()));
         int lease = random.nextInt(8);
         return switch (random.nextInt(14)) {
             case 0, 1 ->
-                subject -> subject.etcd.get(key, CALL).map(subject::tell).orElse("none");
+                target -> target.etcd.get(key, TIMEOUT).map(target::describe).orElse("none");
             case 2, 3 ->
-                subject -> subject.etcd.list(key.substring(0, 2), CALL).stream()
-                        .map(subject::tell)
+                target -> target.etcd.list(key.substring(0, 2), TIMEOUT).stream()
+                        .map(target::describe)
                         .collect(Collectors.joining(" "));
             case 4 ->
-                subject -> {
+                target -> {
                     // Longer than this test takes, so that no lease expires in only one of the two.
-                    subject.leases.add(subject.etcd.grantLease(Duration.ofMinutes(10), CALL));
+                    target.leases.add(target.etcd.grantLease(Duration.ofMinutes(10), TIMEOUT));
                     return "granted";
                 };
             case 5 ->
-                subject -> subject.etcd.keepAlive(subject.lease(lease), CALL).toString();
+                target -> target.etcd.keepAlive(target.lease(lease), TIMEOUT).toString();
             case 6 ->
-                subject -> {
-                    subject.etcd.revokeLease(subject.lease(lease), CALL);
+                target -> {
+                    target.etcd.revokeLease(target.lease(lease), TIMEOUT);
                     return "revoked";
                 };
-            case 7 -> subject -> "revision " + (subject.etcd.revision(CALL) - subject.begin);
-            case 8 -> subject -> subject.etcd.alarms(CALL).toString();
+            case 7 -> target -> "revision " + (target.etcd.revision(TIMEOUT) - target.baseRevision);
+            case 8 -> target -> target.etcd.alarms(TIMEOUT).toString();
             default -> number % 40 == 0 ? watch(key.substring(0, 2)) : transaction(random, number);
         };
     }
 
     private static Operation transaction(Random random, int number) {
-        List<String> order = new ArrayList<>(KEYS);
-        Collections.shuffle(order, random);
+        List<String> shuffledKeys = new ArrayList<>(KEYS);
+        Collections.shuffle(shuffledKeys, random);
         int comparisons = random.nextInt(3);
         int writes = random.nextInt(4);
         int kinds = random.nextInt(1 << 12);
         int lease = random.nextInt(8);
         long revision = random.nextInt(number + 2);
-        return subject -> {
+        return target -> {
             Transaction transaction = Transaction.begin();
             for (int i = 0; i < comparisons; i++) {
-                String key = order.get(i);
-                KeyValue now = subject.etcd.get(key, CALL).orElse(new KeyValue(key, "", 0, 0, 0));
+                String key = shuffledKeys.get(i);
+                KeyValue current = target.etcd.get(key, TIMEOUT).orElse(new KeyValue(key, "", 0, 0, 0));
                 transaction = switch ((kinds >> (2 * i)) & 3) {
                     case 0 -> transaction.ifAbsent(key);
-                    case 1 -> transaction.ifCreatedAt(key, now.createRevision());
-                    case 2 -> transaction.ifModifiedAt(key, now.modRevision());
-                    default -> transaction.ifModifiedAt(key, subject.begin + revision);
+                    case 1 -> transaction.ifCreatedAt(key, current.createRevision());
+                    case 2 -> transaction.ifModifiedAt(key, current.modRevision());
+                    default -> transaction.ifModifiedAt(key, target.baseRevision + revision);
                 };
             }
             for (int i = 0; i < writes; i++) {
-                String key = order.get(i);
+                String key = shuffledKeys.get(i);
                 transaction = switch ((kinds >> (6 + 2 * i)) & 3) {
                     case 0 -> transaction.delete(key);
-                    case 1 -> transaction.put(key, "leased", subject.lease(lease));
+                    case 1 -> transaction.put(key, "leased", target.lease(lease));
                     default -> transaction.put(key, "value" + revision);
                 };
             }
-            Transaction.Outcome outcome = subject.etcd.commit(transaction, CALL);
-            return outcome.succeeded() + " " + (outcome.revision() - subject.begin);
+            Transaction.Outcome outcome = target.etcd.commit(transaction, TIMEOUT);
+            return outcome.succeeded() + " " + (outcome.revision() - target.baseRevision);
         };
     }
 
     private static Operation watch(String prefix) {
-        return subject -> {
+        return target -> {
             List<String> changes = new CopyOnWriteArrayList<>();
-            List<String> begun = new CopyOnWriteArrayList<>();
-            subject.watched.add(changes);
-            subject.watches.add(subject.etcd.watch(prefix, new WatchListener() {
+            List<String> startedEvents = new CopyOnWriteArrayList<>();
+            target.watchEvents.add(changes);
+            target.watches.add(target.etcd.watch(prefix, new WatchListener() {
                 @Override
                 public void onStart() {
-                    begun.add("begun");
+                    startedEvents.add("begun");
                 }
 
                 @Override
@@ -203,13 +203,13 @@ class SimulatedEtcdIT {
                 }
 
                 @Override
-                public void onError(EtcdException why) {
-                    changes.add("ended: " + why.getMessage());
+                public void onError(EtcdException cause) {
+                    changes.add("ended: " + cause.getMessage());
                 }
             }));
-            while (begun.isEmpty()) {
+            while (startedEvents.isEmpty()) {
                 // This call lets the simulated watch begin, and gives the real one a moment to do so.
-                subject.etcd.revision(CALL);
+                target.etcd.revision(TIMEOUT);
             }
             return "watched";
         };

@@ -20,14 +20,14 @@ import java.util.concurrent.TimeUnit;
  */
 final class SimulatedExecutor extends AbstractExecutorService {
 
-    private record Call<T>(Callable<T> task, CompletableFuture<T> answer) {
+    private record Call<T>(Callable<T> task, CompletableFuture<T> future) {
 
         /** An Error is not an answer: it ends the thread of a process that has crashed. */
-        private void make() {
+        private void run() {
             try {
-                answer.complete(task.call());
+                future.complete(task.call());
             } catch (Exception e) {
-                answer.completeExceptionally(e);
+                future.completeExceptionally(e);
             }
         }
     }
@@ -54,19 +54,19 @@ final class SimulatedExecutor extends AbstractExecutorService {
         for (Callable<T> task : tasks) {
             calls.add(new Call<>(task, new CompletableFuture<>()));
         }
-        List<Call<T>> inSomeOrder = new ArrayList<>(calls);
-        Collections.shuffle(inSomeOrder, random);
-        for (Call<T> call : inSomeOrder) {
+        List<Call<T>> shuffled = new ArrayList<>(calls);
+        Collections.shuffle(shuffled, random);
+        for (Call<T> call : shuffled) {
             if (deadline.isExpired() || Thread.currentThread().isInterrupted()) {
-                call.answer().cancel(true);
+                call.future().cancel(true);
             } else {
-                call.make();
+                call.run();
             }
         }
         if (Thread.interrupted()) {
             throw new InterruptedException();
         }
-        return calls.stream().<Future<T>>map(Call::answer).toList();
+        return calls.stream().<Future<T>>map(Call::future).toList();
     }
 
     @Override

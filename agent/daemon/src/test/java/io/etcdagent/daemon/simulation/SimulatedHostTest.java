@@ -25,28 +25,28 @@ import org.junit.jupiter.api.function.Executable;
  */
 class SimulatedHostTest {
 
-    private static final Duration CALL = Duration.ofSeconds(5);
+    private static final Duration TIMEOUT = Duration.ofSeconds(5);
     private static final Duration MINUTE = Duration.ofMinutes(1);
     private static final List<String> HOSTS = List.of("host1", "host2", "host3");
 
     /** Three hosts, and a process on the first. */
-    private static final class World {
+    private static final class Cluster {
         private final Scheduler scheduler;
         private final SimulatedEtcd etcd;
         private final EtcdConnections connections;
 
-        private World(Scheduler scheduler) {
+        private Cluster(Scheduler scheduler) {
             this.scheduler = scheduler;
             this.etcd = new SimulatedEtcd(scheduler, HOSTS);
-            this.connections = etcd.connections("host1", scheduler.process("agent"));
+            this.connections = etcd.connections("host1", scheduler.newProcess("agent"));
         }
 
-        private EtcdConnection at(String host) {
+        private EtcdConnection connect(String host) {
             return connections.get(etcd.endpoint(host));
         }
 
-        private void let(Duration pass) {
-            scheduler.sleep(pass, "lets time pass");
+        private void advance(Duration duration) {
+            scheduler.sleep(duration, "lets time pass");
         }
 
         private String leader() {
@@ -54,115 +54,120 @@ class SimulatedHostTest {
         }
     }
 
-    private interface Story {
-        void tell(World world) throws Exception;
+    private interface Scenario {
+        void run(Cluster cluster) throws Exception;
     }
 
-    private static void simulate(Story story) {
+    private static void simulate(Scenario scenario) {
         for (long seed = 0; seed < 20; seed++) {
-            Scheduler.run(seed, scheduler -> story.tell(new World(scheduler)));
+            Scheduler.run(seed, scheduler -> scenario.run(new Cluster(scheduler)));
         }
     }
 
-    private static Kind kindOf(Executable call) {
+    private static Kind errorKind(Executable call) {
         return assertThrows(EtcdException.class, call).kind();
     }
 
     @Test
-    void anotherLeadsSomeTimeAfterTheLeaderWasKilled() {
-        simulate(world -> {
-            String first = world.leader();
-            String other = HOSTS.stream()
-                    .filter(host -> !host.equals(first))
+    void leaderKilled_newLeaderIsElected() {
+        simulate(cluster -> {
+            String oldLeader = cluster.leader();
+            String follower = HOSTS.stream()
+                    .filter(host -> !host.equals(oldLeader))
                     .findFirst()
                     .orElseThrow();
-            MemberStatus before = world.at(other).status(CALL);
-            world.etcd.kill(first);
-            assertEquals(Kind.TIMEOUT, kindOf(() -> world.at(other).linearizableRead(Duration.ofMillis(500))));
-            world.at(other).linearizableRead(CALL);
-            MemberStatus after = world.at(other).status(CALL);
+            MemberStatus before = cluster.connect(follower).status(TIMEOUT);
+            cluster.etcd.kill(oldLeader);
+            assertEquals(
+                    Kind.TIMEOUT, errorKind(() -> cluster.connect(follower).linearizableRead(Duration.ofMillis(500))));
+            cluster.connect(follower).linearizableRead(TIMEOUT);
+            MemberStatus after = cluster.connect(follower).status(TIMEOUT);
             assertNotEquals(before.leader(), after.leader());
             assertTrue(after.raftTerm() > before.raftTerm());
-            assertEquals(Kind.UNREACHABLE, kindOf(() -> world.at(first).status(CALL)));
+            assertEquals(
+                    Kind.UNREACHABLE, errorKind(() -> cluster.connect(oldLeader).status(TIMEOUT)));
         });
     }
 
     @Test
-    void withoutAQuorumAMemberStillTellsItsStatus() {
-        simulate(world -> {
-            world.etcd.stop("host2");
-            world.etcd.stop("host3");
-            world.let(MINUTE);
-            assertEquals(Kind.TIMEOUT, kindOf(() -> world.at("host1").revision(CALL)));
-            MemberStatus alone = world.at("host1").status(CALL);
-            assertEquals(MemberId.NONE, alone.leader());
-            assertEquals(3, world.at("host1").members(CALL).members().size());
+    void noQuorum_statusStillResponds() {
+        simulate(cluster -> {
+            cluster.etcd.stop("host2");
+            cluster.etcd.stop("host3");
+            cluster.advance(MINUTE);
+            assertEquals(Kind.TIMEOUT, errorKind(() -> cluster.connect("host1").revision(TIMEOUT)));
+            MemberStatus status = cluster.connect("host1").status(TIMEOUT);
+            assertEquals(MemberId.NONE, status.leader());
+            assertEquals(3, cluster.connect("host1").members(TIMEOUT).members().size());
 
-            world.etcd.stop("host1");
-            world.etcd.start("host1");
-            world.let(MINUTE);
-            assertEquals(Kind.TIMEOUT, kindOf(() -> world.at("host1").status(CALL)));
-            world.etcd.start("host2");
-            world.let(MINUTE);
-            world.at("host1").linearizableRead(CALL);
+            cluster.etcd.stop("host1");
+            cluster.etcd.start("host1");
+            cluster.advance(MINUTE);
+            assertEquals(Kind.TIMEOUT, errorKind(() -> cluster.connect("host1").status(TIMEOUT)));
+            cluster.etcd.start("host2");
+            cluster.advance(MINUTE);
+            cluster.connect("host1").linearizableRead(TIMEOUT);
         });
     }
 
     @Test
-    void whoIsCutOffIsNotHeardAndKnowsNoLeader() {
-        simulate(world -> {
-            world.etcd.isolate("host3");
-            world.let(MINUTE);
-            assertEquals(Kind.TIMEOUT, kindOf(() -> world.at("host3").status(CALL)));
-            world.at("host1").linearizableRead(CALL);
-            EtcdConnection there = world.etcd
-                    .connections("host3", world.scheduler.process("other"))
-                    .get(world.etcd.endpoint("host3"));
-            assertTrue(there.status(CALL).leader().isNone());
-            assertEquals(Kind.TIMEOUT, kindOf(() -> there.linearizableRead(CALL)));
-            world.etcd.mendLinks();
-            world.let(MINUTE);
-            there.linearizableRead(CALL);
+    void isolatedMember_isUnreachableAndHasNoLeader() {
+        simulate(cluster -> {
+            cluster.etcd.isolate("host3");
+            cluster.advance(MINUTE);
+            assertEquals(Kind.TIMEOUT, errorKind(() -> cluster.connect("host3").status(TIMEOUT)));
+            cluster.connect("host1").linearizableRead(TIMEOUT);
+            EtcdConnection isolatedClient = cluster.etcd
+                    .connections("host3", cluster.scheduler.newProcess("other"))
+                    .get(cluster.etcd.endpoint("host3"));
+            assertTrue(isolatedClient.status(TIMEOUT).leader().isNone());
+            assertEquals(Kind.TIMEOUT, errorKind(() -> isolatedClient.linearizableRead(TIMEOUT)));
+            cluster.etcd.healPartitions();
+            cluster.advance(MINUTE);
+            isolatedClient.linearizableRead(TIMEOUT);
         });
     }
 
     @Test
-    void aLeaseEndsWhenNobodyProlongsItAndLaterWhenTheLeaderChanges() {
-        simulate(world -> {
-            LeaseId kept = world.at("host2").grantLease(Duration.ofSeconds(30), CALL);
-            LeaseId left = world.at("host2").grantLease(Duration.ofSeconds(30), CALL);
-            world.at("host1").commit(Transaction.begin().put("/left", "", left).put("/kept", "", kept), CALL);
-            world.let(Duration.ofSeconds(25));
-            assertEquals(Duration.ofSeconds(30), world.at("host3").keepAlive(kept, CALL));
-            world.let(Duration.ofSeconds(10));
-            assertEquals(Kind.NOT_FOUND, kindOf(() -> world.at("host3").keepAlive(left, CALL)));
-            assertEquals(1, world.at("host1").list("/", CALL).size());
-            world.etcd.changeLeader();
-            world.let(Duration.ofSeconds(25));
-            assertTrue(world.at("host1").get("/kept", CALL).isPresent());
-            world.let(Duration.ofSeconds(10));
-            assertEquals(List.of(), world.etcd.stored("/"));
+    void lease_expiresUnlessRenewedOrLeaderChanges() {
+        simulate(cluster -> {
+            LeaseId renewed = cluster.connect("host2").grantLease(Duration.ofSeconds(30), TIMEOUT);
+            LeaseId abandoned = cluster.connect("host2").grantLease(Duration.ofSeconds(30), TIMEOUT);
+            cluster.connect("host1")
+                    .commit(Transaction.begin().put("/left", "", abandoned).put("/kept", "", renewed), TIMEOUT);
+            cluster.advance(Duration.ofSeconds(25));
+            assertEquals(Duration.ofSeconds(30), cluster.connect("host3").keepAlive(renewed, TIMEOUT));
+            cluster.advance(Duration.ofSeconds(10));
+            assertEquals(
+                    Kind.NOT_FOUND, errorKind(() -> cluster.connect("host3").keepAlive(abandoned, TIMEOUT)));
+            assertEquals(1, cluster.connect("host1").list("/", TIMEOUT).size());
+            cluster.etcd.changeLeader();
+            cluster.advance(Duration.ofSeconds(25));
+            assertTrue(cluster.connect("host1").get("/kept", TIMEOUT).isPresent());
+            cluster.advance(Duration.ofSeconds(10));
+            assertEquals(List.of(), cluster.etcd.stored("/"));
         });
     }
 
     @Test
-    void anAnswerCanGetLostBeforeTheDeedOrAfterIt() {
-        int[] done = {0};
-        simulate(world -> {
-            world.etcd.loseCalls(1);
+    void lostCall_mayOrMayNotBeApplied() {
+        int[] applied = {0};
+        simulate(cluster -> {
+            cluster.etcd.setLossRate(1);
             assertEquals(
                     Kind.TIMEOUT,
-                    kindOf(() -> world.at("host1").commit(Transaction.begin().put("/a", ""), CALL)));
-            done[0] += world.etcd.stored("/a").size();
+                    errorKind(() ->
+                            cluster.connect("host1").commit(Transaction.begin().put("/a", ""), TIMEOUT)));
+            applied[0] += cluster.etcd.stored("/a").size();
         });
-        assertTrue(done[0] > 0 && done[0] < 20, "done " + done[0]);
+        assertTrue(applied[0] > 0 && applied[0] < 20, "done " + applied[0]);
     }
 
     @Test
-    void whoCrashesTakesNothingBackThatWasSentAndSendsNothingMore() {
-        simulate(world -> {
-            SimulatedTime sender = world.scheduler.process("sender");
-            EtcdConnection etcd = world.etcd.connections("host2", sender).get(world.etcd.endpoint("host2"));
+    void crash_deliversSentRequestsButNoNewOnes() {
+        simulate(cluster -> {
+            SimulatedTime sender = cluster.scheduler.newProcess("sender");
+            EtcdConnection etcd = cluster.etcd.connections("host2", sender).get(cluster.etcd.endpoint("host2"));
             sender.start("writes", () -> {
                 try {
                     write("/a", etcd);
@@ -171,19 +176,19 @@ class SimulatedHostTest {
                 }
             });
             // Less time than any request takes to arrive.
-            world.let(Duration.ofNanos(100_000));
+            cluster.advance(Duration.ofNanos(100_000));
             sender.crash();
-            assertEquals(List.of(), world.etcd.stored("/"));
-            world.let(Duration.ofSeconds(1));
+            assertEquals(List.of(), cluster.etcd.stored("/"));
+            cluster.advance(Duration.ofSeconds(1));
             assertEquals(
                     List.of("/a"),
-                    world.etcd.stored("/").stream().map(KeyValue::key).toList());
+                    cluster.etcd.stored("/").stream().map(KeyValue::key).toList());
         });
     }
 
     private static void write(String key, EtcdConnection etcd) {
         try {
-            etcd.commit(Transaction.begin().put(key, ""), CALL);
+            etcd.commit(Transaction.begin().put(key, ""), TIMEOUT);
         } catch (EtcdException e) {
             throw new IllegalStateException(e);
         }

@@ -12,19 +12,19 @@ import org.jspecify.annotations.Nullable;
  */
 final class SimulatedTime implements Time {
 
-    private static final Instant BEGIN = Instant.parse("2030-01-01T00:00:00Z");
+    private static final Instant START_TIME = Instant.parse("2030-01-01T00:00:00Z");
 
     private final Scheduler scheduler;
     private final String name;
-    private final long started;
-    private Duration clockError = Duration.ZERO;
+    private final long startNanos;
+    private Duration clockOffset = Duration.ZERO;
     private long frozenUntil;
     private boolean crashed;
 
     SimulatedTime(Scheduler scheduler, String name) {
         this.scheduler = scheduler;
         this.name = name;
-        this.started = scheduler.nanos();
+        this.startNanos = scheduler.nanos();
     }
 
     String name() {
@@ -39,23 +39,23 @@ final class SimulatedTime implements Time {
      */
     void crash() {
         crashed = true;
-        scheduler.note(name + " crashes");
-        scheduler.handOver("goes on");
+        scheduler.record(name + " crashes");
+        scheduler.yieldToOthers("goes on");
     }
 
     /** Stops all threads for a time, as on a machine that swaps or is suspended. */
-    void freeze(Duration time) {
-        frozenUntil = scheduler.later(time);
-        scheduler.note(name + " is frozen for " + time);
-        scheduler.handOver("goes on");
+    void freeze(Duration duration) {
+        frozenUntil = scheduler.deadlineAfter(duration);
+        scheduler.record(name + " is frozen for " + duration);
+        scheduler.yieldToOthers("goes on");
     }
 
     /** Sets the wall clock forward or back. */
-    void stepClock(Duration by) {
-        clockError = clockError.plus(by);
+    void stepClock(Duration offset) {
+        clockOffset = clockOffset.plus(offset);
     }
 
-    boolean crashed() {
+    boolean hasCrashed() {
         return crashed;
     }
 
@@ -67,29 +67,29 @@ final class SimulatedTime implements Time {
 
     @Override
     public Instant now() {
-        return BEGIN.plusNanos(scheduler.nanos()).plus(clockError);
+        return START_TIME.plusNanos(scheduler.nanos()).plus(clockOffset);
     }
 
     /** The time since this process was started. It must not be compared with a time from another process. */
     @Override
     public long nanos() {
-        return scheduler.nanos() - started;
+        return scheduler.nanos() - startNanos;
     }
 
     @Override
-    public Worker start(String thread, Runnable work) {
-        Scheduler.Task task = scheduler.start(this, thread, work);
+    public Worker start(String threadName, Runnable work) {
+        Scheduler.Task task = scheduler.start(this, threadName, work);
         return new Worker() {
             @Override
             public void interrupt() {
-                scheduler.note("interrupts", task.name());
+                scheduler.record("interrupts", task.name());
                 task.interrupt();
-                scheduler.mayPause();
+                scheduler.maybeYield();
             }
 
             @Override
-            public boolean join(Duration atMost) throws InterruptedException {
-                return await(task::ended, atMost, "waits for the end of", task.name());
+            public boolean join(Duration timeout) throws InterruptedException {
+                return await(task::hasEnded, timeout, "waits for the end of", task.name());
             }
         };
     }
@@ -101,49 +101,50 @@ final class SimulatedTime implements Time {
 
     @Override
     public Signal signal() {
-        return new RaisedSignal();
+        return new SimulatedSignal();
     }
 
-    private boolean await(BooleanSupplier condition, Duration atMost, Object... what) throws InterruptedException {
-        scheduler.current();
+    private boolean await(BooleanSupplier condition, Duration timeout, Object... description)
+            throws InterruptedException {
+        scheduler.currentTask();
         if (Thread.interrupted()) {
             throw new InterruptedException();
         }
-        if (atMost.isZero()) {
+        if (timeout.isZero()) {
             // This only evaluates the condition. Other threads run at its next wait.
             return condition.getAsBoolean();
         }
-        boolean so = scheduler.waitUntil(condition, atMost, what);
+        boolean satisfied = scheduler.waitUntil(condition, timeout, description);
         if (Thread.interrupted()) {
             throw new InterruptedException();
         }
-        return so;
+        return satisfied;
     }
 
-    private final class RaisedSignal implements Signal {
+    private final class SimulatedSignal implements Signal {
         private boolean raised;
-        private @Nullable Thread waiting;
+        private @Nullable Thread waiter;
 
         @Override
         public void raise() {
-            scheduler.current();
+            scheduler.currentTask();
             raised = true;
-            scheduler.note("raises a signal");
-            scheduler.mayPause();
+            scheduler.record("raises a signal");
+            scheduler.maybeYield();
         }
 
         @Override
-        public boolean await(Duration atMost) throws InterruptedException {
-            if (waiting != null) {
+        public boolean await(Duration timeout) throws InterruptedException {
+            if (waiter != null) {
                 throw new IllegalStateException("two threads wait for one signal, and only one would be woken");
             }
-            waiting = Thread.currentThread();
+            waiter = Thread.currentThread();
             try {
-                boolean was = SimulatedTime.this.await(() -> raised, atMost, "waits for a signal");
+                boolean wasRaised = SimulatedTime.this.await(() -> raised, timeout, "waits for a signal");
                 raised = false;
-                return was;
+                return wasRaised;
             } finally {
-                waiting = null;
+                waiter = null;
             }
         }
     }

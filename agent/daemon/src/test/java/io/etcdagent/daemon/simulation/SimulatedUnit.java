@@ -2,7 +2,7 @@ package io.etcdagent.daemon.simulation;
 
 import io.etcdagent.daemon.simulation.SimulatedEtcd.Node;
 import io.etcdagent.daemon.simulation.SimulatedEtcd.Phase;
-import io.etcdagent.daemon.testing.TestUnit;
+import io.etcdagent.daemon.testing.FakeUnit;
 import io.etcdagent.daemon.unit.RescueTimer;
 import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.daemon.unit.UnitState;
@@ -14,14 +14,14 @@ import java.util.Optional;
  * The unit that runs the simulated etcd of a host, as systemd does: a request is carried out even if the agent that
  * made it is gone, and so is the rescue timer.
  */
-final class SimulatedUnit extends TestUnit {
+final class SimulatedUnit extends FakeUnit {
 
-    private static final Duration RESCUE_AFTER = Duration.ofMinutes(5);
+    private static final Duration RESCUE_DELAY = Duration.ofMinutes(5);
 
     private final Scheduler scheduler;
     private final SimulatedEtcd etcd;
     private final Node node;
-    private final Timer timer = new Timer();
+    private final SimulatedRescueTimer timer = new SimulatedRescueTimer();
     private Runnable beforeStop = () -> {};
     private Runnable beforeLastCheck = () -> {};
 
@@ -32,30 +32,30 @@ final class SimulatedUnit extends TestUnit {
     private boolean stopping;
 
     /** Whether etcd should be running: it is started again if it ended by itself, but not if it was stopped. */
-    private boolean wanted = true;
+    private boolean shouldRun = true;
 
-    private boolean waitsForRestart;
+    private boolean autoRestartPending;
     private boolean booting;
 
-    /** The {@link Node#run} in which etcd was down after the last stop. */
-    private int downRun = -1;
+    /** The {@link Node#epoch} in which etcd was down after the last stop. */
+    private int stoppedEpoch = -1;
 
     /** Whether a start was requested since the last stop, successfully or not. */
-    private boolean startAsked;
+    private boolean startRequested;
 
     /** Whether an agent has started etcd although the preflight would have forbidden it. */
     private boolean startedHarmfully;
 
-    private int refusals;
-    private boolean refusesStarts;
+    private int failuresLeft;
+    private boolean denyStarts;
 
     /** How long a stop waits in systemd's queue. A start that comes meanwhile cancels it, and etcd keeps running. */
-    private Duration stopsWait = Duration.ZERO;
+    private Duration stopDelay = Duration.ZERO;
 
-    private long stopBegins;
+    private long stopStartsAtNanos;
 
     /** Counts the stops, so that a cancelled one is not carried out with the next one. */
-    private int stops;
+    private int stopCount;
 
     SimulatedUnit(Scheduler scheduler, SimulatedEtcd etcd, String host) {
         this.scheduler = scheduler;
@@ -74,28 +74,28 @@ final class SimulatedUnit extends TestUnit {
     }
 
     /** Ends etcd as a power cut does. systemd starts it again after a while, unless it has been stopped by then. */
-    void kill(Duration restartAfter) {
+    void kill(Duration restartDelay) {
         if (node.phase() == Phase.DOWN) {
             return;
         }
         etcd.kill(node.host());
-        waitsForRestart = wanted;
-        scheduler.after(restartAfter, () -> {
-            if (waitsForRestart) {
+        autoRestartPending = shouldRun;
+        scheduler.schedule(restartDelay, () -> {
+            if (autoRestartPending) {
                 startWhenStopped();
             }
         });
     }
 
     /** The host goes down with everything that runs on it, and comes back after a while. etcd is enabled. */
-    void reboot(Duration backAfter) {
+    void reboot(Duration downtime) {
         if (node.phase() != Phase.DOWN) {
             etcd.kill(node.host());
         }
         timer.armed = false;
-        waitsForRestart = false;
+        autoRestartPending = false;
         booting = true;
-        scheduler.after(backAfter, () -> {
+        scheduler.schedule(downtime, () -> {
             booting = false;
             startWhenStopped();
         });
@@ -107,8 +107,11 @@ final class SimulatedUnit extends TestUnit {
     }
 
     /** Whether etcd was stopped, or is about to be, and has not come back since. */
-    boolean isDownByStop() {
-        return aboutToStop || stopping || isLeftDown() || (node.run() == downRun + 1 && node.phase() != Phase.READY);
+    boolean isDownAfterStop() {
+        return aboutToStop
+                || stopping
+                || isStopped()
+                || (node.epoch() == stoppedEpoch + 1 && node.phase() != Phase.READY);
     }
 
     /** Whether systemd has a stop to carry out. */
@@ -117,13 +120,13 @@ final class SimulatedUnit extends TestUnit {
     }
 
     /** Whether etcd was stopped, and nobody has started it since. */
-    boolean isLeftDown() {
-        return node.run() == downRun;
+    boolean isStopped() {
+        return node.epoch() == stoppedEpoch;
     }
 
     /** Whether etcd was stopped, and nobody has even asked for a start since. */
-    boolean waitsForStart() {
-        return isLeftDown() && !startAsked;
+    boolean isAwaitingStartRequest() {
+        return isStopped() && !startRequested;
     }
 
     boolean isStartHarmful() {
@@ -139,51 +142,52 @@ final class SimulatedUnit extends TestUnit {
     }
 
     /** Rejects this many of the next calls, whatever they are. */
-    void refuse(int calls) {
-        refusals = calls;
+    void failNextCalls(int calls) {
+        failuresLeft = calls;
     }
 
     /** From now on the agent may not start etcd; systemd still does. */
-    void refuseStarts() {
-        refusesStarts = true;
+    void denyStarts() {
+        denyStarts = true;
     }
 
     /** From now on, each stop waits this long before it begins. */
-    void letStopsWait(Duration time) {
-        stopsWait = time;
+    void delayStops(Duration delay) {
+        stopDelay = delay;
     }
 
-    private void call(String what) throws UnitException {
-        scheduler.sleep(scheduler.between(Duration.ofMillis(2), Duration.ofMillis(50)), "systemctl", what);
-        if (refusals > 0) {
-            refusals--;
-            throw new UnitException("systemctl " + what + " failed: Connection timed out");
+    private void systemctl(String command) throws UnitException {
+        scheduler.sleep(scheduler.randomDuration(Duration.ofMillis(2), Duration.ofMillis(50)), "systemctl", command);
+        if (failuresLeft > 0) {
+            failuresLeft--;
+            throw new UnitException("systemctl " + command + " failed: Connection timed out");
         }
     }
 
     @Override
     public UnitState state() throws UnitException {
-        call("show");
+        systemctl("show");
         ActiveState active = switch (node.phase()) {
             case DOWN -> {
-                if (waitsForRestart) {
+                if (autoRestartPending) {
                     yield ActiveState.ACTIVATING;
                 }
                 yield node.exitStatus() == 0 ? ActiveState.INACTIVE : ActiveState.FAILED;
             }
             case BOOTING, JOINING -> ActiveState.ACTIVATING;
-            case READY -> stopping && scheduler.nanos() >= stopBegins ? ActiveState.DEACTIVATING : ActiveState.ACTIVE;
+            case READY ->
+                stopping && scheduler.nanos() >= stopStartsAtNanos ? ActiveState.DEACTIVATING : ActiveState.ACTIVE;
         };
         return new UnitState(
                 active,
                 switch (active) {
                     case ACTIVE -> "running";
-                    case ACTIVATING -> waitsForRestart ? "auto-restart" : "start";
+                    case ACTIVATING -> autoRestartPending ? "auto-restart" : "start";
                     case DEACTIVATING -> "stop-sigterm";
                     case FAILED -> "failed";
                     default -> "dead";
                 },
-                Optional.of("run-" + node.starts()),
+                Optional.of("run-" + node.startCount()),
                 Optional.empty(),
                 0,
                 node.exitStatus() == 0 ? "success" : "signal",
@@ -192,48 +196,48 @@ final class SimulatedUnit extends TestUnit {
     }
 
     @Override
-    public void stop(Duration deadline) throws UnitException {
+    public void stop(Duration timeout) throws UnitException {
         aboutToStop = true;
         try {
             beforeStop.run();
-            call("stop");
+            systemctl("stop");
         } finally {
             aboutToStop = false;
         }
-        wanted = false;
-        waitsForRestart = false;
-        startAsked = false;
+        shouldRun = false;
+        autoRestartPending = false;
+        startRequested = false;
         if (!stopping) {
             stopping = true;
-            stopBegins = scheduler.later(stopsWait);
-            int stop = ++stops;
-            scheduler.after(stopsWait.plus(scheduler.upTo(Duration.ofSeconds(2))), () -> {
-                if (stopping && stop == stops) {
-                    endStop();
+            stopStartsAtNanos = scheduler.deadlineAfter(stopDelay);
+            int stopId = ++stopCount;
+            scheduler.schedule(stopDelay.plus(scheduler.randomLogDuration(Duration.ofSeconds(2))), () -> {
+                if (stopping && stopId == stopCount) {
+                    completeStop();
                 }
             });
         }
-        if (!scheduler.waitUntil(() -> !stopping, deadline, "waits for the stop")) {
-            throw new UnitException("etcd still runs after " + deadline.toSeconds() + " s");
+        if (!scheduler.waitUntil(() -> !stopping, timeout, "waits for the stop")) {
+            throw new UnitException("etcd still runs after " + timeout.toSeconds() + " s");
         }
     }
 
-    private void endStop() {
+    private void completeStop() {
         if (node.phase() != Phase.DOWN) {
             etcd.stop(node.host());
         }
         stopping = false;
-        downRun = node.run();
-        if (wanted) {
+        stoppedEpoch = node.epoch();
+        if (shouldRun) {
             etcd.start(node.host());
         }
     }
 
     @Override
     public void start() throws UnitException {
-        startAsked = true;
-        call("start");
-        if (refusesStarts) {
+        startRequested = true;
+        systemctl("start");
+        if (denyStarts) {
             throw new UnitException("systemctl start failed: Access denied");
         }
         startedHarmfully |= node.phase() == Phase.DOWN && isStartHarmful();
@@ -242,9 +246,9 @@ final class SimulatedUnit extends TestUnit {
 
     /** A start that comes while etcd is stopping takes effect once it has stopped. */
     private void startWhenStopped() {
-        wanted = true;
-        waitsForRestart = false;
-        if (scheduler.nanos() < stopBegins) {
+        shouldRun = true;
+        autoRestartPending = false;
+        if (scheduler.nanos() < stopStartsAtNanos) {
             stopping = false;
         }
         if (!stopping) {
@@ -257,21 +261,21 @@ final class SimulatedUnit extends TestUnit {
         return timer;
     }
 
-    private final class Timer implements RescueTimer {
+    private final class SimulatedRescueTimer implements RescueTimer {
         private boolean armed;
-        private int windings;
+        private int armCount;
 
         @Override
         public void arm() throws UnitException {
-            call("restart etcd-agent-rescue.timer");
+            systemctl("restart etcd-agent-rescue.timer");
             armed = true;
-            int winding = ++windings;
-            scheduler.after(RESCUE_AFTER, () -> {
-                if (armed && winding == windings) {
+            int generation = ++armCount;
+            scheduler.schedule(RESCUE_DELAY, () -> {
+                if (armed && generation == armCount) {
                     armed = false;
                     // ExecCondition= of etcd-agent-rescue.service.
                     if (!isStartHarmful()) {
-                        scheduler.note("the rescue timer starts etcd on " + node.host());
+                        scheduler.record("the rescue timer starts etcd on " + node.host());
                         startWhenStopped();
                     }
                 }
@@ -281,7 +285,7 @@ final class SimulatedUnit extends TestUnit {
         @Override
         public void requireArmed() throws UnitException {
             beforeLastCheck.run();
-            call("is-active etcd-agent-rescue.timer");
+            systemctl("is-active etcd-agent-rescue.timer");
             if (!armed) {
                 throw new UnitException("the rescue timer is not armed");
             }
@@ -289,13 +293,13 @@ final class SimulatedUnit extends TestUnit {
 
         @Override
         public void disarm() throws UnitException {
-            call("stop etcd-agent-rescue.timer");
+            systemctl("stop etcd-agent-rescue.timer");
             armed = false;
         }
 
         @Override
         public String description() {
-            return "systemd starts etcd " + RESCUE_AFTER.toMinutes() + " minutes after the agent was heard last";
+            return "systemd starts etcd " + RESCUE_DELAY.toMinutes() + " minutes after the agent was heard last";
         }
     }
 }

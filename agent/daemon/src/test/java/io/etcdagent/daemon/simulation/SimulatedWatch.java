@@ -3,8 +3,8 @@ package io.etcdagent.daemon.simulation;
 import io.etcdagent.daemon.etcd.EtcdConnection.Watch;
 import io.etcdagent.daemon.etcd.EtcdConnection.WatchListener;
 import io.etcdagent.daemon.etcd.EtcdException;
-import io.etcdagent.daemon.simulation.KeyStore.Refused;
 import io.etcdagent.daemon.simulation.SimulatedEtcd.Node;
+import io.etcdagent.daemon.simulation.SimulatedKeyStore.RejectedException;
 import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.List;
@@ -14,11 +14,11 @@ import java.util.Queue;
 final class SimulatedWatch implements Watch, Runnable {
 
     /** After this much silence, a connection counts as dead: gRPC probes it after 10 s, and waits 5 s for an answer. */
-    private static final Duration DEAD_AFTER = Duration.ofSeconds(15);
+    private static final Duration KEEPALIVE_TIMEOUT = Duration.ofSeconds(15);
 
-    private static final Duration SLOWEST = Duration.ofMillis(5);
+    private static final Duration MAX_LATENCY = Duration.ofMillis(5);
 
-    private record News(List<String> keys, long index) {}
+    private record WatchEvent(List<String> keys, long index) {}
 
     private final Node member;
     private final String host;
@@ -26,8 +26,8 @@ final class SimulatedWatch implements Watch, Runnable {
     private final WatchListener listener;
     private final SimulatedEtcd etcd;
     private final Scheduler scheduler;
-    private final Queue<News> news = new ArrayDeque<>();
-    private String cancelled = "";
+    private final Queue<WatchEvent> pendingEvents = new ArrayDeque<>();
+    private String cancelReason = "";
     private boolean closed;
 
     /** @param host the host of the process that watches */
@@ -44,74 +44,81 @@ final class SimulatedWatch implements Watch, Runnable {
     @Override
     public void run() {
         try {
-            String why = follow();
+            String reason = deliverEvents();
             if (!closed) {
                 listener.onError(new EtcdException(
                         EtcdException.Kind.UNREACHABLE,
-                        member.endpoint() + ": \"watch keys under " + prefix + "\" failed: " + why));
+                        member.endpoint() + ": \"watch keys under " + prefix + "\" failed: " + reason));
             }
         } finally {
-            etcd.remove(this);
+            etcd.removeWatch(this);
         }
     }
 
     /** Reports everything that the member sends, and returns why it stops. */
-    private String follow() {
-        scheduler.sleep(scheduler.between(Duration.ZERO, SLOWEST), "asks", member.host(), "to watch", prefix);
-        int run = member.run();
-        if (!member.listens()) {
+    private String deliverEvents() {
+        scheduler.sleep(
+                scheduler.randomDuration(Duration.ZERO, MAX_LATENCY), "asks", member.host(), "to watch", prefix);
+        int epoch = member.epoch();
+        if (!member.isListening()) {
             return "connection refused; nothing listens there";
         }
         scheduler.waitUntil(
-                () -> closed || member.run() != run || (linked() && member.answers()), DEAD_AFTER, "waits for it");
-        if (closed || member.run() != run || !linked() || !member.answers()) {
+                () -> closed || member.epoch() != epoch || (isConnected() && member.isReady()),
+                KEEPALIVE_TIMEOUT,
+                "waits for it");
+        if (closed || member.epoch() != epoch || !isConnected() || !member.isReady()) {
             return "no answer";
         }
         try {
-            etcd.add(this, member);
-        } catch (Refused e) {
+            etcd.addWatch(this, member);
+        } catch (RejectedException e) {
             return String.valueOf(e.getMessage());
         }
         listener.onStart();
         while (true) {
             scheduler.waitUntil(
-                    () -> isOver(run) || !linked() || hasHeardNews(), Scheduler.FOR_EVER, "watches", prefix);
-            if (isOver(run)) {
-                return cancelled.isEmpty() ? "it closed the connection: it stopped" : cancelled;
+                    () -> hasEnded(epoch) || !isConnected() || hasDeliverableEvent(),
+                    Scheduler.FOREVER,
+                    "watches",
+                    prefix);
+            if (hasEnded(epoch)) {
+                return cancelReason.isEmpty() ? "it closed the connection: it stopped" : cancelReason;
             }
-            if (linked()) {
-                listener.onChange(news.remove().keys());
+            if (isConnected()) {
+                listener.onChange(pendingEvents.remove().keys());
             } else if (!scheduler.waitUntil(
-                    () -> isOver(run) || linked(), DEAD_AFTER, "hears nothing from", member.host())) {
+                    () -> hasEnded(epoch) || isConnected(), KEEPALIVE_TIMEOUT, "hears nothing from", member.host())) {
                 return "no answer";
             }
         }
     }
 
-    private boolean isOver(int run) {
-        return closed || !cancelled.isEmpty() || member.run() != run;
+    private boolean hasEnded(int epoch) {
+        return closed || !cancelReason.isEmpty() || member.epoch() != epoch;
     }
 
-    private boolean linked() {
-        return etcd.linked(host, member.host());
+    private boolean isConnected() {
+        return etcd.isConnected(host, member.host());
     }
 
-    private boolean hasHeardNews() {
-        return !news.isEmpty() && member.hasApplied(news.element().index());
+    private boolean hasDeliverableEvent() {
+        return !pendingEvents.isEmpty()
+                && member.hasApplied(pendingEvents.element().index());
     }
 
     /** An entry of the log has changed some of these keys. The member may not have this entry yet. */
-    void tell(List<String> keys, long index) {
+    void enqueue(List<String> keys, long index) {
         List<String> watched =
                 keys.stream().filter(key -> key.startsWith(prefix)).toList();
         if (!watched.isEmpty()) {
-            news.add(new News(watched, index));
+            pendingEvents.add(new WatchEvent(watched, index));
         }
     }
 
     /** The member sends nothing more. */
-    void cancel(String why) {
-        cancelled = why;
+    void cancel(String reason) {
+        cancelReason = reason;
     }
 
     @Override

@@ -2,7 +2,7 @@
  * Runs the shipped code of several agents in one JVM, on a virtual clock, with an etcd in memory, in an order that a
  * seed decides.
  *
- * <p><b>How a schedule is made.</b> A test provides a {@link Scheduler.Story}. The story creates a process for each
+ * <p><b>How a schedule is made.</b> A test provides a {@link Scheduler.Scenario}. The story creates a process for each
  * agent ({@link SimulatedTime}, which the agent uses as its {@code Time}), starts threads in it, and breaks things. The
  * threads are ordinary ones, but they pass a baton, and only the thread that has it runs. A thread hands it on at each
  * wait, at each call to the simulated world and, now and then, when it raises a signal; nowhere else. {@link Scheduler}
@@ -11,8 +11,8 @@
  *
  * <p><b>What can break.</b> {@link SimulatedTime} crashes and freezes a process. {@link SimulatedEtcd} has members,
  * links, leases and answers that can get lost. {@link SimulatedUnit} rejects calls. Rules that must hold all the time
- * go to {@link Scheduler#always}. A good example to begin with is {@code RestartLockSimulationTest}; {@code
- * AgentsSimulationTest} runs whole agents ({@link SimulatedAgent}).
+ * go to {@link Scheduler#addInvariant}. A good example to begin with is {@code RestartLockSimulationTest}; {@code
+ * AgentSimulationTest} runs whole agents ({@link SimulatedAgent}).
  *
  * <p><b>How to reproduce a failure.</b> A failure names its seed and shows the last steps, including what the agents
  * logged. Run the same test again with {@code -Dsimulation.seed=SEED}; a debugger may stop in it, because real time

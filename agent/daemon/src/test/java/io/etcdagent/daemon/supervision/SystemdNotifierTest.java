@@ -3,7 +3,7 @@ package io.etcdagent.daemon.supervision;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
 import io.etcdagent.daemon.supervision.SystemdNotifier.Environment;
-import io.etcdagent.daemon.testing.TestSupervisor;
+import io.etcdagent.daemon.testing.FakeNotifySocket;
 import io.netty.channel.EventLoopGroup;
 import io.netty.channel.MultiThreadIoEventLoopGroup;
 import io.netty.channel.epoll.EpollIoHandler;
@@ -48,7 +48,7 @@ class SystemdNotifierTest {
 
     @Test
     void send_abstractSocket_delivers() {
-        try (TestSupervisor supervisor = new TestSupervisor("@etcd-agent-test-" + directory.getFileName())) {
+        try (FakeNotifySocket supervisor = new FakeNotifySocket("@etcd-agent-test-" + directory.getFileName())) {
             new SystemdNotifier(supervisor.address(), eventLoopGroup).send("WATCHDOG=1");
 
             supervisor.awaitLine("WATCHDOG=1");
@@ -59,7 +59,7 @@ class SystemdNotifierTest {
     void send_supervisorRestarted_delivers() throws Exception {
         Path socket = directory.resolve("notify");
         SystemdNotifier notifier = new SystemdNotifier(socket.toString(), eventLoopGroup);
-        try (TestSupervisor first = new TestSupervisor(socket.toString())) {
+        try (FakeNotifySocket first = new FakeNotifySocket(socket.toString())) {
             notifier.send("READY=1\nSTATUS=grüß dich");
             first.awaitLine("STATUS=grüß dich");
             assertEquals(List.of("READY=1", "STATUS=grüß dich"), first.lines());
@@ -67,7 +67,7 @@ class SystemdNotifierTest {
         Files.deleteIfExists(socket);
         notifier.send("STATUS=nobody hears this");
 
-        try (TestSupervisor second = new TestSupervisor(socket.toString())) {
+        try (FakeNotifySocket second = new FakeNotifySocket(socket.toString())) {
             notifier.send("WATCHDOG=1");
             second.awaitLine("WATCHDOG=1");
         }

@@ -4,7 +4,7 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 
-import io.etcdagent.daemon.testing.TestTime;
+import io.etcdagent.daemon.testing.FakeTime;
 import io.etcdagent.testkit.Await;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -42,7 +42,7 @@ class WatchdogTest {
             STALL_TIMEOUT,
             Map.of("health", () -> timeSinceProgress),
             this::status,
-            new TestTime(now::get));
+            new FakeTime(now::get));
 
     private String status() {
         if (status.isEmpty()) {

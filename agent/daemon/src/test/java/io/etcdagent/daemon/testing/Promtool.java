@@ -20,10 +20,10 @@ public final class Promtool {
      * Returns promtool's complaints about a page; empty if there are none. If promtool rejects the page, throws an
      * exception with its output. If promtool is missing, the test is skipped, and in CI it fails.
      */
-    public static String complaintsAbout(String page) {
-        boolean there = Stream.of(System.getenv("PATH").split(":", -1))
+    public static String checkMetrics(String page) {
+        boolean installed = Stream.of(System.getenv("PATH").split(":", -1))
                 .anyMatch(directory -> Files.isExecutable(Path.of(directory, "promtool")));
-        assumeTrue(there || "true".equals(System.getenv("CI")), "there is no promtool; apt-get install prometheus");
+        assumeTrue(installed || "true".equals(System.getenv("CI")), "there is no promtool; apt-get install prometheus");
         try {
             Path file = Files.createTempFile("page", ".txt");
             try {

@@ -1,6 +1,6 @@
 package io.etcdagent.daemon.unit;
 
-import io.etcdagent.daemon.unit.DetachedProcesses.Found;
+import io.etcdagent.daemon.unit.DetachedProcesses.ProcessRef;
 import io.etcdagent.daemon.unit.UnitState.ActiveState;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -27,10 +27,10 @@ public final class ChildProcessUnit implements EtcdUnit {
     private static final Logger log = LoggerFactory.getLogger(ChildProcessUnit.class);
 
     /** How long a start waits for an etcd that is still stopping. */
-    private static final Duration EARLIER_STOP = Duration.ofSeconds(30);
+    private static final Duration PENDING_STOP_TIMEOUT = Duration.ofSeconds(30);
 
     /** Written to the log before each run, to tell the runs apart. */
-    private static final String RUN_BEGINS = "etcd-agent: starts etcd";
+    private static final String START_MARKER = "etcd-agent: starts etcd";
 
     private final Path binary;
     private final Map<String, String> environment;
@@ -40,7 +40,7 @@ public final class ChildProcessUnit implements EtcdUnit {
     private final JoinSettings joinSettings;
 
     /** The newest known run of etcd; it may have ended. */
-    private volatile Optional<Found> run;
+    private volatile Optional<ProcessRef> process;
 
     /** Whether that run was told to stop. */
     private volatile boolean stopped;
@@ -60,12 +60,12 @@ public final class ChildProcessUnit implements EtcdUnit {
             this.stateDirectory = Files.createDirectories(stateDirectory).toRealPath();
             // The name does not begin with ETCD_, because etcd warns about each such variable that it does not know.
             this.processes = new DetachedProcesses("etcd", "RUN_BY_ETCD_AGENT_IN", this.stateDirectory);
-            this.run = findRunning();
-            Path join = joinFile(this.stateDirectory);
-            if (!Files.exists(join)) {
-                Files.createFile(join);
+            this.process = findRunning();
+            Path joinFile = joinFile(this.stateDirectory);
+            if (!Files.exists(joinFile)) {
+                Files.createFile(joinFile);
             }
-            this.joinSettings = new JoinSettings(join, this::configFile);
+            this.joinSettings = new JoinSettings(joinFile, this::configFileBlocker);
         } catch (IOException e) {
             throw new UnitException("the state directory " + stateDirectory + " cannot be used: " + e, e);
         }
@@ -75,8 +75,8 @@ public final class ChildProcessUnit implements EtcdUnit {
      * An etcd that an earlier agent started. If there are several, this is the oldest, because that one has the
      * database.
      */
-    private Optional<Found> findRunning() throws IOException {
-        return processes.running().stream().findFirst();
+    private Optional<ProcessRef> findRunning() throws IOException {
+        return processes.findRunning().stream().findFirst();
     }
 
     /** The file of its {@link JoinSettings}. */
@@ -84,7 +84,7 @@ public final class ChildProcessUnit implements EtcdUnit {
         return stateDirectory.resolve("etcd.join");
     }
 
-    private Optional<String> configFile() {
+    private Optional<String> configFileBlocker() {
         String file = environment.getOrDefault("ETCD_CONFIG_FILE", "");
         return file.isEmpty()
                 ? Optional.empty()
@@ -112,21 +112,21 @@ public final class ChildProcessUnit implements EtcdUnit {
     /** {@inheritDoc} Uses the states that systemd has for a service. */
     @Override
     public UnitState state() throws UnitException {
-        Optional<Found> known = run;
-        if (known.isEmpty()) {
+        Optional<ProcessRef> current = process;
+        if (current.isEmpty()) {
             return new UnitState(ActiveState.INACTIVE, "dead", Optional.empty(), Optional.empty(), 0, "success", 0, 0);
         }
-        Found newest = known.get();
-        Optional<String> invocation = Optional.of(newest.id());
+        ProcessRef latest = current.get();
+        Optional<String> invocation = Optional.of(latest.id());
         try {
-            if (newest.runs()) {
+            if (latest.isRunning()) {
                 return new UnitState(
                         stopped ? ActiveState.DEACTIVATING : ActiveState.ACTIVE,
                         stopped ? "stop-sigterm" : "running",
                         invocation,
-                        ProcessHandle.of(newest.pid())
+                        ProcessHandle.of(latest.pid())
                                 .flatMap(process -> process.info().startInstant()),
-                        newest.pid(),
+                        latest.pid(),
                         "success",
                         0,
                         0);
@@ -134,29 +134,29 @@ public final class ChildProcessUnit implements EtcdUnit {
         } catch (IOException e) {
             throw new UnitException("the processes of this host cannot be inspected: " + e.getMessage(), e);
         }
-        int exit = newest.exitStatus().orElse(-1);
-        if (stopped || exit == 0) {
+        int exitStatus = latest.exitStatus().orElse(-1);
+        if (stopped || exitStatus == 0) {
             return new UnitState(ActiveState.INACTIVE, "dead", invocation, Optional.empty(), 0, "success", 0, 0);
         }
-        String result = exit < 0 ? "exit-status-unknown" : exit > 128 ? "signal" : "exit-code";
-        int status = exit > 128 ? exit - 128 : exit;
+        String result = exitStatus < 0 ? "exit-status-unknown" : exitStatus > 128 ? "signal" : "exit-code";
+        int status = exitStatus > 128 ? exitStatus - 128 : exitStatus;
         return new UnitState(ActiveState.FAILED, "failed", invocation, Optional.empty(), 0, result, status, 0);
     }
 
     @Override
-    public synchronized void stop(Duration deadline) throws UnitException {
+    public synchronized void stop(Duration timeout) throws UnitException {
         try {
-            if (runs() || !processes.running().isEmpty()) {
+            if (isRunning() || !processes.findRunning().isEmpty()) {
                 stopped = true;
-                processes.end(run, deadline);
+                processes.terminate(process, timeout);
             }
         } catch (IOException e) {
             throw new UnitException("etcd was not stopped: " + e.getMessage(), e);
         }
     }
 
-    private boolean runs() throws IOException {
-        return run.isPresent() && run.get().runs();
+    private boolean isRunning() throws IOException {
+        return process.isPresent() && process.get().isRunning();
     }
 
     /**
@@ -168,34 +168,35 @@ public final class ChildProcessUnit implements EtcdUnit {
     @Override
     public synchronized void start() throws UnitException {
         try {
-            if (runs()) {
+            if (isRunning()) {
                 if (!stopped) {
                     return;
                 }
-                stop(EARLIER_STOP);
+                stop(PENDING_STOP_TIMEOUT);
             }
-            Optional<Found> running = findRunning();
-            run = running.isPresent() ? running : Optional.of(launch());
+            Optional<ProcessRef> running = findRunning();
+            process = running.isPresent() ? running : Optional.of(launch());
             stopped = false;
         } catch (IOException e) {
             throw new UnitException("etcd cannot be started: " + e.getMessage(), e);
         }
     }
 
-    private Found launch() throws IOException {
+    private ProcessRef launch() throws IOException {
         if (!Files.isExecutable(binary)) {
             throw new IOException("there is no program " + binary);
         }
         Map<String, String> variables = new HashMap<>(environment);
         variables.putAll(joinSettings.readVariables());
-        noteStart();
+        writeStartMarker();
         return processes.start(binary, stateDirectory, variables, logFile);
     }
 
     /** Begins with a line break, because an etcd that was killed may have left half a line. */
-    private void noteStart() {
+    private void writeStartMarker() {
         try {
-            Files.writeString(logFile, "\n" + RUN_BEGINS + "\n", StandardOpenOption.CREATE, StandardOpenOption.APPEND);
+            Files.writeString(
+                    logFile, "\n" + START_MARKER + "\n", StandardOpenOption.CREATE, StandardOpenOption.APPEND);
         } catch (IOException e) {
             log.warn("The start of etcd could not be noted in its log {}: {}", logFile, e.toString());
         }
@@ -213,11 +214,11 @@ public final class ChildProcessUnit implements EtcdUnit {
     @Override
     public List<String> invocationLog(int lines) throws UnitException {
         List<String> tail = logTail(lines);
-        int begin = tail.size();
-        while (begin > 0 && !tail.get(begin - 1).startsWith(RUN_BEGINS)) {
-            begin--;
+        int start = tail.size();
+        while (start > 0 && !tail.get(start - 1).startsWith(START_MARKER)) {
+            start--;
         }
-        return tail.subList(begin, tail.size());
+        return tail.subList(start, tail.size());
     }
 
     /**
@@ -226,10 +227,10 @@ public final class ChildProcessUnit implements EtcdUnit {
      */
     @Override
     public List<String> invocationLog(String invocation, int lines) throws UnitException {
-        boolean own = run.filter(
-                        newest -> newest.child().isPresent() && newest.id().equals(invocation))
+        boolean startedHere = process.filter(
+                        latest -> latest.child().isPresent() && latest.id().equals(invocation))
                 .isPresent();
-        return own ? invocationLog(lines) : List.of();
+        return startedHere ? invocationLog(lines) : List.of();
     }
 
     @Override

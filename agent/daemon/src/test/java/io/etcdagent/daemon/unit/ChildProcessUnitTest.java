@@ -6,7 +6,7 @@ import static org.junit.jupiter.api.Assertions.assertNotEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import io.etcdagent.daemon.unit.DetachedProcesses.Found;
+import io.etcdagent.daemon.unit.DetachedProcesses.ProcessRef;
 import io.etcdagent.daemon.unit.UnitState.ActiveState;
 import io.etcdagent.systemd.Command;
 import io.etcdagent.testkit.Await;
@@ -39,7 +39,7 @@ class ChildProcessUnitTest {
     @AfterEach
     void killRemainingProcesses() throws Exception {
         Await.until("every program of this test is gone", TIMEOUT, () -> {
-            List<Found> remaining = program.processes();
+            List<ProcessRef> remaining = program.processes();
             remaining.forEach(process -> ProcessHandle.of(process.pid()).ifPresent(ProcessHandle::destroyForcibly));
             return remaining.isEmpty();
         });

@@ -34,7 +34,7 @@ final class DetachedProcesses {
      * @param startTicks clock ticks from boot to its start, field 22 of {@code /proc/PID/stat} (proc(5))
      * @param child present only if this very process of the agent started it: only a parent learns how a process ends
      */
-    record Found(long pid, long startTicks, Optional<Process> child) {
+    record ProcessRef(long pid, long startTicks, Optional<Process> child) {
 
         /** An id that is the same for every process of the agent. */
         String id() {
@@ -42,7 +42,7 @@ final class DetachedProcesses {
         }
 
         /** @throws IOException if that is not known; then it may be running */
-        boolean runs() throws IOException {
+        boolean isRunning() throws IOException {
             return child.isPresent()
                     ? child.get().isAlive()
                     : DetachedProcesses.startTicks(pid).equals(Optional.of(startTicks));
@@ -59,21 +59,21 @@ final class DetachedProcesses {
 
     private static final Logger log = LoggerFactory.getLogger(DetachedProcesses.class);
     private static final Path PROC = Path.of("/proc");
-    private static final long CHECK_EVERY_MILLIS = 10;
+    private static final long POLL_INTERVAL_MILLIS = 10;
 
-    private final String what;
-    private final String markName;
-    private final String markValue;
+    private final String description;
+    private final String markerName;
+    private final String markerValue;
 
     /**
-     * @param what what the processes are, for operators
-     * @param markName an environment variable that nothing else uses
+     * @param description what the processes are, for operators
+     * @param markerName an environment variable that nothing else uses
      * @param stateDirectory the agent's state directory, absolute and without symbolic links; no two agents share one
      */
-    DetachedProcesses(String what, String markName, Path stateDirectory) {
-        this.what = what;
-        this.markName = markName;
-        this.markValue = stateDirectory.toString();
+    DetachedProcesses(String description, String markerName, Path stateDirectory) {
+        this.description = description;
+        this.markerName = markerName;
+        this.markerValue = stateDirectory.toString();
     }
 
     /**
@@ -82,7 +82,8 @@ final class DetachedProcesses {
      * @param environment variables in addition to the agent's {@code PATH} and {@code HOME}
      * @param output the program's output is appended here
      */
-    Found start(Path program, Path workingDirectory, Map<String, String> environment, Path output) throws IOException {
+    ProcessRef start(Path program, Path workingDirectory, Map<String, String> environment, Path output)
+            throws IOException {
         // A child of the JVM is no process group leader, so setsid(1) does not fork: the program replaces setsid, and
         // is the process that is returned.
         ProcessBuilder builder = new ProcessBuilder("setsid", program.toString())
@@ -92,9 +93,9 @@ final class DetachedProcesses {
                 .redirectErrorStream(true);
         builder.environment().keySet().retainAll(Set.of("PATH", "HOME"));
         builder.environment().putAll(environment);
-        builder.environment().put(markName, markValue);
+        builder.environment().put(markerName, markerValue);
         Process child = builder.start();
-        return new Found(child.pid(), startTicks(child.pid()).orElse(0L), Optional.of(child));
+        return new ProcessRef(child.pid(), startTicks(child.pid()).orElse(0L), Optional.of(child));
     }
 
     /**
@@ -117,28 +118,28 @@ final class DetachedProcesses {
         String[] fields = stat.substring(stat.lastIndexOf(')') + 2).split(" ", -1);
         // The main thread can be a zombie while others still run and have files open. Field 20 is the number of
         // threads.
-        boolean ended = fields[0].equals("Z") && fields[17].equals("1");
-        return ended ? Optional.empty() : Optional.of(Long.parseLong(fields[19]));
+        boolean exited = fields[0].equals("Z") && fields[17].equals("1");
+        return exited ? Optional.empty() : Optional.of(Long.parseLong(fields[19]));
     }
 
     /** All running processes, oldest first. */
-    List<Found> running() throws IOException {
-        List<Found> found = new ArrayList<>();
+    List<ProcessRef> findRunning() throws IOException {
+        List<ProcessRef> marked = new ArrayList<>();
         try (DirectoryStream<Path> processes = Files.newDirectoryStream(PROC, "[0-9]*")) {
             for (Path process : processes) {
                 if (isMarked(process)) {
                     long pid = Long.parseLong(String.valueOf(process.getFileName()));
-                    startTicks(pid).ifPresent(ticks -> found.add(new Found(pid, ticks, Optional.empty())));
+                    startTicks(pid).ifPresent(ticks -> marked.add(new ProcessRef(pid, ticks, Optional.empty())));
                 }
             }
         }
-        found.sort(Comparator.comparingLong(Found::startTicks).thenComparingLong(Found::pid));
-        return found;
+        marked.sort(Comparator.comparingLong(ProcessRef::startTicks).thenComparingLong(ProcessRef::pid));
+        return marked;
     }
 
     private boolean isMarked(Path process) {
         try {
-            return ("\0" + read(process.resolve("environ"))).contains("\0" + markName + "=" + markValue + "\0");
+            return ("\0" + read(process.resolve("environ"))).contains("\0" + markerName + "=" + markerValue + "\0");
         } catch (IOException e) {
             // It belongs to another user, is a kernel thread, or has just ended.
             return false;
@@ -156,45 +157,47 @@ final class DetachedProcesses {
      * Ends all processes as systemd does: SIGTERM, time to finish, then SIGKILL (systemd.kill(5)). Returns when none is
      * left.
      *
-     * @param known a process that this agent started. Until its program is running, it has no mark in its environment
+     * @param child a process that this agent started. Until its program is running, it has no mark in its environment
      * @throws UnitException if a process is left after the deadline
      */
-    void end(Optional<Found> known, Duration deadline) throws UnitException, IOException {
-        Deadline end = Deadline.after(deadline, System::nanoTime);
-        Deadline patience = Deadline.after(deadline.multipliedBy(3).dividedBy(4), System::nanoTime);
+    void terminate(Optional<ProcessRef> child, Duration timeout) throws UnitException, IOException {
+        Deadline deadline = Deadline.after(timeout, System::nanoTime);
+        Deadline killDeadline = Deadline.after(timeout.multipliedBy(3).dividedBy(4), System::nanoTime);
         // Until the signal reaches them, the processes can start others.
-        for (List<Found> left = left(known); !left.isEmpty(); left = left(known)) {
-            String who = what + " (process "
-                    + String.join(", ", left.stream().map(Found::id).toList()) + ")";
-            if (end.isExpired()) {
-                throw new UnitException(who + " is still running " + deadline.toSeconds()
+        for (List<ProcessRef> remaining = findRemaining(child);
+                !remaining.isEmpty();
+                remaining = findRemaining(child)) {
+            String label = description + " (process "
+                    + String.join(", ", remaining.stream().map(ProcessRef::id).toList()) + ")";
+            if (deadline.isExpired()) {
+                throw new UnitException(label + " is still running " + timeout.toSeconds()
                         + " s after it was told to stop, in spite of SIGKILL. Either this user may not signal it, or"
                         + " it is waiting for a disk that does not respond: 'ps -o pid,user,stat,wchan:30,cmd -p "
-                        + left.get(0).pid() + "' shows which");
+                        + remaining.get(0).pid() + "' shows which");
             }
-            boolean kill = patience.isExpired();
+            boolean kill = killDeadline.isExpired();
             if (kill) {
-                log.warn("{} did not exit in time after SIGTERM; sending SIGKILL", who);
+                log.warn("{} did not exit in time after SIGTERM; sending SIGKILL", label);
             }
-            for (Found process : left) {
+            for (ProcessRef process : remaining) {
                 // Get the handle first: it remembers the start time, too, and never signals another process that got
                 // the same pid later.
                 Optional<ProcessHandle> handle = ProcessHandle.of(process.pid());
-                if (handle.isPresent() && process.runs()) {
+                if (handle.isPresent() && process.isRunning()) {
                     boolean sent =
                             kill ? handle.get().destroyForcibly() : handle.get().destroy();
                     log.debug("process {} was told to end: {}", process.id(), sent);
                 }
             }
             try {
-                for (Found process : left) {
-                    while (process.runs() && !(kill ? end : patience).isExpired()) {
-                        Thread.sleep(CHECK_EVERY_MILLIS);
+                for (ProcessRef process : remaining) {
+                    while (process.isRunning() && !(kill ? deadline : killDeadline).isExpired()) {
+                        Thread.sleep(POLL_INTERVAL_MILLIS);
                     }
                 }
             } catch (InterruptedException e) {
                 Thread.currentThread().interrupt();
-                throw new UnitException("interrupted while " + who + " was ending", e);
+                throw new UnitException("interrupted while " + label + " was ending", e);
             }
         }
     }
@@ -203,8 +206,8 @@ final class DetachedProcesses {
      * The processes that are left. The known one counts until this process has noticed its end, and so knows its exit
      * status.
      */
-    private List<Found> left(Optional<Found> known) throws IOException {
-        List<Found> marked = running();
-        return marked.isEmpty() && known.isPresent() && known.get().runs() ? List.of(known.get()) : marked;
+    private List<ProcessRef> findRemaining(Optional<ProcessRef> child) throws IOException {
+        List<ProcessRef> marked = findRunning();
+        return marked.isEmpty() && child.isPresent() && child.get().isRunning() ? List.of(child.get()) : marked;
     }
 }

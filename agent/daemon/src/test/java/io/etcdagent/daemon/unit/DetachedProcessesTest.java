@@ -4,7 +4,7 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import io.etcdagent.daemon.unit.DetachedProcesses.Found;
+import io.etcdagent.daemon.unit.DetachedProcesses.ProcessRef;
 import io.etcdagent.testkit.Await;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -38,30 +38,30 @@ class DetachedProcessesTest {
 
     @AfterEach
     void stopRemainingProcesses() throws Exception {
-        processes.end(Optional.empty(), Duration.ofSeconds(1));
+        processes.terminate(Optional.empty(), Duration.ofSeconds(1));
     }
 
     @Test
     void running_findsOnlyProcessesOfSameOwner() throws Exception {
-        Found started = start("exec sleep 600");
-        Found discovered = awaitProcess();
+        ProcessRef started = start("exec sleep 600");
+        ProcessRef discovered = awaitProcess();
 
         assertEquals(started.id(), discovered.id());
-        assertTrue(discovered.runs());
+        assertTrue(discovered.isRunning());
         assertFalse(
-                new Found(discovered.pid(), discovered.startTicks() + 1, Optional.empty()).runs(),
+                new ProcessRef(discovered.pid(), discovered.startTicks() + 1, Optional.empty()).isRunning(),
                 "another had that pid");
-        assertEquals(List.of(), create(directory.resolve("below")).running());
-        assertEquals(List.of(), create(Path.of("/")).running());
+        assertEquals(List.of(), create(directory.resolve("below")).findRunning());
+        assertEquals(List.of(), create(Path.of("/")).findRunning());
     }
 
     @Test
     void exitStatus_isAvailableOnlyToParent() throws Exception {
-        Found started = start("read line <'" + fifo() + "'; exit 7");
-        Found discovered = awaitProcess();
+        ProcessRef started = start("read line <'" + fifo() + "'; exit 7");
+        ProcessRef discovered = awaitProcess();
 
         Files.writeString(fifo(), "go\n");
-        Await.until("it has ended", TIMEOUT, () -> !started.runs() && !discovered.runs());
+        Await.until("it has ended", TIMEOUT, () -> !started.isRunning() && !discovered.isRunning());
 
         assertEquals(Optional.of(7), started.exitStatus());
         assertEquals(Optional.empty(), discovered.exitStatus());
@@ -73,33 +73,34 @@ class DetachedProcessesTest {
         // The shell turns into a sleep that does not know that it has a child, and so never waits for it. The child
         // must end after that, because a shell would wait for a child that has ended.
         start("read line <'" + fifo() + "' & exec sleep 600");
-        List<Found> both = Await.until("both run", TIMEOUT, processes::running, discovered -> discovered.size() == 2);
-        Found child = both.get(1);
+        List<ProcessRef> both =
+                Await.until("both run", TIMEOUT, processes::findRunning, discovered -> discovered.size() == 2);
+        ProcessRef child = both.get(1);
         Path name = Path.of("/proc/" + both.get(0).pid() + "/comm");
         Await.until("the shell has become a sleep", TIMEOUT, () -> "sleep\n".equals(Files.readString(name)));
 
         Files.writeString(fifo(), "go\n");
 
-        Await.until("the child is gone", TIMEOUT, () -> !child.runs());
+        Await.until("the child is gone", TIMEOUT, () -> !child.isRunning());
         assertTrue(ProcessHandle.of(child.pid()).isPresent(), "still a zombie");
     }
 
     @Test
     void stop_sigtermIgnored_killsProcessAndChildren() throws Exception {
-        Found stubborn = start("trap '' TERM; sleep 600 & while :; do sleep 0.05; done");
-        Await.until("its child runs", TIMEOUT, () -> processes.running().size() > 1);
+        ProcessRef stubborn = start("trap '' TERM; sleep 600 & while :; do sleep 0.05; done");
+        Await.until("its child runs", TIMEOUT, () -> processes.findRunning().size() > 1);
         long start = System.nanoTime();
 
-        processes.end(Optional.of(stubborn), Duration.ofSeconds(4));
+        processes.terminate(Optional.of(stubborn), Duration.ofSeconds(4));
 
         Duration elapsed = Duration.ofNanos(System.nanoTime() - start);
-        assertEquals(List.of(), processes.running());
+        assertEquals(List.of(), processes.findRunning());
         assertEquals(Optional.of(128 + 9), stubborn.exitStatus());
         assertTrue(elapsed.toMillis() >= 3_000, "it was given time to finish: " + elapsed);
     }
 
-    private Found awaitProcess() {
-        return Await.until("it is found", TIMEOUT, processes::running, discovered -> discovered.size() == 1)
+    private ProcessRef awaitProcess() {
+        return Await.until("it is found", TIMEOUT, processes::findRunning, discovered -> discovered.size() == 1)
                 .get(0);
     }
 
@@ -112,7 +113,7 @@ class DetachedProcessesTest {
         return fifo;
     }
 
-    private Found start(String script) throws Exception {
+    private ProcessRef start(String script) throws Exception {
         Path program = Files.writeString(directory.resolve("program"), "#!/bin/sh\n" + script + "\n");
         Files.setPosixFilePermissions(program, PosixFilePermissions.fromString("rwxr-xr-x"));
         return processes.start(program, directory, Map.of(), directory.resolve("output"));

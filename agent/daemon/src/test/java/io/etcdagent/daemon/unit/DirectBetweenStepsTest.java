@@ -5,7 +5,7 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import io.etcdagent.daemon.unit.DetachedProcesses.Found;
+import io.etcdagent.daemon.unit.DetachedProcesses.ProcessRef;
 import io.etcdagent.daemon.unit.Hooks.HookResult;
 import io.etcdagent.daemon.unit.Hooks.RunningHook;
 import io.etcdagent.testkit.Await;
@@ -174,17 +174,17 @@ class DirectBetweenStepsTest {
     }
 
     /** The steps as another process of the agent sees them. */
-    private DirectBetweenSteps hooks() throws UnitException {
-        return new DirectBetweenSteps(scripts.directory(), directory.resolve("state"));
+    private ChildProcessHooks hooks() throws UnitException {
+        return new ChildProcessHooks(scripts.directory(), directory.resolve("state"));
     }
 
     private Path state() throws IOException {
         return directory.resolve("state").toRealPath();
     }
 
-    private List<Found> processes() throws IOException {
+    private List<ProcessRef> processes() throws IOException {
         Path state = Files.createDirectories(directory.resolve("state")).toRealPath();
-        return new DetachedProcesses("the step", "STEP_BY_ETCD_AGENT_IN", state).running();
+        return new DetachedProcesses("the step", "STEP_BY_ETCD_AGENT_IN", state).findRunning();
     }
 
     private static HookResult awaitResult(RunningHook hook) {

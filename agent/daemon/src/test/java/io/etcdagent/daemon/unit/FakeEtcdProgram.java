@@ -1,6 +1,6 @@
 package io.etcdagent.daemon.unit;
 
-import io.etcdagent.daemon.unit.DetachedProcesses.Found;
+import io.etcdagent.daemon.unit.DetachedProcesses.ProcessRef;
 import io.etcdagent.testkit.Await;
 import java.io.IOException;
 import java.io.UncheckedIOException;
@@ -71,8 +71,8 @@ final class FakeEtcdProgram {
                 () -> log().contains("process " + unit().state().mainPid() + " runs\n"));
     }
 
-    List<Found> processes() throws IOException {
-        return new DetachedProcesses("etcd", "RUN_BY_ETCD_AGENT_IN", directory.toRealPath()).running();
+    List<ProcessRef> processes() throws IOException {
+        return new DetachedProcesses("etcd", "RUN_BY_ETCD_AGENT_IN", directory.toRealPath()).findRunning();
     }
 
     Path logFile() {

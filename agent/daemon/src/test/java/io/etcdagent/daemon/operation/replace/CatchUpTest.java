@@ -8,45 +8,47 @@ import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.etcd.MemberStatus;
 import io.etcdagent.daemon.operation.replace.MemberReplacement.CatchUp;
-import io.etcdagent.daemon.testing.Seen;
+import io.etcdagent.daemon.testing.Observations;
 import java.util.Optional;
 import org.junit.jupiter.api.Test;
 
 /** Tests when the joining member m2 has caught up with the leader m1. */
 class CatchUpTest {
 
-    private final CatchUp catchUp = new CatchUp(Seen.id(2));
+    private final CatchUp catchUp = new CatchUp(Observations.id(2));
 
     @Test
     void itIsThereWhenItHasAppliedWhatTheLeaderHadCommittedAtFirst() {
-        assertFalse(update(leader(100), Seen.learner(2, 99)).done());
+        assertFalse(update(leader(100), Observations.learner(2, 99)).done());
         // Later writes do not move the goal.
-        assertFalse(update(leader(5_000), Seen.learner(2, 99)).done());
-        assertTrue(update(leader(9_000), Seen.learner(2, 100)).done());
+        assertFalse(update(leader(5_000), Observations.learner(2, 99)).done());
+        assertTrue(update(leader(9_000), Observations.learner(2, 100)).done());
     }
 
     @Test
     void theGoalIsThatOfTheFirstLookAtWhichItAnswers() {
-        update(leader(10), Seen.silent(2));
+        update(leader(10), Observations.unreachable(2));
 
-        assertFalse(update(leader(1_000), Seen.learner(2, 10)).done());
-        assertFalse(update(leader(1_000), Seen.learner(2, 999)).done());
-        assertTrue(update(leader(2_000), Seen.learner(2, 1_000)).done());
+        assertFalse(update(leader(1_000), Observations.learner(2, 10)).done());
+        assertFalse(update(leader(1_000), Observations.learner(2, 999)).done());
+        assertTrue(update(leader(2_000), Observations.learner(2, 1_000)).done());
     }
 
     @Test
     void withoutALeaderNothingIsKnownToBeEnough() {
-        CatchUp.Progress progress = update(Seen.silent(1), Seen.voter(3, 100), Seen.learner(2, 100));
+        CatchUp.Progress progress =
+                update(Observations.unreachable(1), Observations.voter(3, 100), Observations.learner(2, 100));
         assertFalse(progress.done());
         assertTrue(progress.message().contains("100 of an unknown number of entries"), progress.message());
 
-        assertFalse(update(leader(200), Seen.learner(2, 199)).done());
-        assertTrue(update(leader(200), Seen.learner(2, 200)).done());
+        assertFalse(update(leader(200), Observations.learner(2, 199)).done());
+        assertTrue(update(leader(200), Observations.learner(2, 200)).done());
     }
 
     @Test
     void whoAnswersInItsPlaceIsNotIt() {
-        CatchUp.Progress progress = update(leader(100), withStatusFrom(Seen.learner(2, 100), Seen.learner(3, 100)));
+        CatchUp.Progress progress =
+                update(leader(100), withStatusFrom(Observations.learner(2, 100), Observations.learner(3, 100)));
 
         assertFalse(progress.done());
         assertTrue(progress.message().startsWith("it does not answer yet"), progress.message());
@@ -54,28 +56,28 @@ class CatchUpTest {
 
     @Test
     void beforeItAnswersMoreDataThanEverIsGettingOn() {
-        assertTrue(update(1_000, leader(100), Seen.silent(2)).progressed());
+        assertTrue(update(1_000, leader(100), Observations.unreachable(2)).progressed());
         for (long size : new long[] {1_000, 10, 1_000}) {
-            assertFalse(update(size, leader(100), Seen.silent(2)).progressed());
+            assertFalse(update(size, leader(100), Observations.unreachable(2)).progressed());
         }
-        assertTrue(update(1_001, leader(100), Seen.silent(2)).progressed());
+        assertTrue(update(1_001, leader(100), Observations.unreachable(2)).progressed());
     }
 
     @Test
     void moreAppliedEntriesAreGettingOn() {
-        assertTrue(update(1_000, leader(100), Seen.learner(2, 10)).progressed());
-        assertFalse(update(1_000, leader(200), Seen.learner(2, 10)).progressed());
-        assertTrue(update(1_000, leader(200), Seen.learner(2, 11)).progressed());
+        assertTrue(update(1_000, leader(100), Observations.learner(2, 10)).progressed());
+        assertFalse(update(1_000, leader(200), Observations.learner(2, 10)).progressed());
+        assertTrue(update(1_000, leader(200), Observations.learner(2, 11)).progressed());
     }
 
     @Test
     void howFarItIsIsTold() {
         assertEquals(
                 "it does not answer yet; it has 2.0 MiB of data",
-                update(2 << 20, leader(100), Seen.silent(2)).message());
+                update(2 << 20, leader(100), Observations.unreachable(2)).message());
         assertEquals(
                 "it has applied 40 of 100 entries; it has 2.0 MiB of data",
-                update(2 << 20, leader(100), Seen.learner(2, 40)).message());
+                update(2 << 20, leader(100), Observations.learner(2, 40)).message());
     }
 
     private CatchUp.Progress update(MemberObservation... observations) {
@@ -83,12 +85,12 @@ class CatchUpTest {
     }
 
     private CatchUp.Progress update(long bytes, MemberObservation... observations) {
-        ClusterView cluster = Seen.by(2, observations);
+        ClusterView cluster = Observations.clusterView(2, observations);
         return catchUp.update(cluster, bytes);
     }
 
     private static MemberObservation leader(long committed) {
-        return Seen.voter(1, committed);
+        return Observations.voter(1, committed);
     }
 
     private static MemberObservation withStatusFrom(MemberObservation target, MemberObservation responder) {

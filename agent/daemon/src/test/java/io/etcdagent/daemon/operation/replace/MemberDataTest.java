@@ -9,8 +9,8 @@ import static org.junit.jupiter.api.Assumptions.assumeTrue;
 import io.etcdagent.daemon.data.SnapshotException;
 import io.etcdagent.daemon.gates.RecoverGates.DataState;
 import io.etcdagent.daemon.storage.DataDirectory;
+import io.etcdagent.daemon.testing.FakeTime;
 import io.etcdagent.daemon.testing.TestConnections;
-import io.etcdagent.daemon.testing.TestTime;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.testkit.Commands;
 import io.etcdagent.testkit.FileTree;
@@ -29,7 +29,7 @@ class MemberDataTest {
 
     private static final long MIB = 1L << 20;
     private static final Instant TIMESTAMP = Instant.parse("2026-11-27T03:00:00Z");
-    private static final Time TIME = new TestTime(System::nanoTime, () -> TIMESTAMP);
+    private static final Time TIME = new FakeTime(System::nanoTime, () -> TIMESTAMP);
     private static final String DEAD_ID = "8000000000000001";
 
     @TempDir

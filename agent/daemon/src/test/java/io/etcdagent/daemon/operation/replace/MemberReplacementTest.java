@@ -19,9 +19,9 @@ import io.etcdagent.daemon.operation.OperationCheckpoint;
 import io.etcdagent.daemon.operation.OperationResult;
 import io.etcdagent.daemon.operation.RecordingUnit;
 import io.etcdagent.daemon.operation.ReplacementPlan;
-import io.etcdagent.daemon.testing.QuickTime;
-import io.etcdagent.daemon.testing.SampleCluster;
-import io.etcdagent.daemon.testing.Seen;
+import io.etcdagent.daemon.testing.AcceleratedTime;
+import io.etcdagent.daemon.testing.ClusterFixture;
+import io.etcdagent.daemon.testing.Observations;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationState;
@@ -46,7 +46,7 @@ final class MemberReplacementTest {
     /** Advances when somebody waits, and while a member hashes its keys. */
     private final AtomicLong now = new AtomicLong();
 
-    private final Time time = new QuickTime(now::get, this::advanceClock);
+    private final Time time = new AcceleratedTime(now::get, this::advanceClock);
 
     /** The members that were asked for their hashes, in order. */
     private final List<URI> hashedEndpoints = new CopyOnWriteArrayList<>();
@@ -73,7 +73,7 @@ final class MemberReplacementTest {
 
         assertEquals(OperationState.SUCCEEDED, result.state(), result.message());
         assertTrue(result.message().contains("the same hash as those of m3"), result.message());
-        assertEquals(List.of(Seen.endpoint(1), Seen.endpoint(3)), hashedEndpoints);
+        assertEquals(List.of(Observations.endpoint(1), Observations.endpoint(3)), hashedEndpoints);
     }
 
     @Test
@@ -86,7 +86,7 @@ final class MemberReplacementTest {
         assertFalse(result.unfinished());
         assertTrue(result.message().contains("could not be compared"), result.message());
         assertTrue(result.message().contains("etcdctl --command-timeout=10m endpoint hashkv"), result.message());
-        assertEquals(List.of(Seen.endpoint(1)), hashedEndpoints);
+        assertEquals(List.of(Observations.endpoint(1)), hashedEndpoints);
     }
 
     @Test
@@ -110,7 +110,7 @@ final class MemberReplacementTest {
         assertEquals(OperationState.FAILED, result.state(), result.message());
         assertFalse(result.unfinished());
         assertTrue(result.message().contains("which was accepted"), result.message());
-        assertEquals(List.of(Seen.endpoint(1), Seen.endpoint(3)), hashedEndpoints);
+        assertEquals(List.of(Observations.endpoint(1), Observations.endpoint(3)), hashedEndpoints);
     }
 
     /** The last phases of a recovery whose new member has joined. */
@@ -127,8 +127,9 @@ final class MemberReplacementTest {
     }
 
     private Dependencies dependencies() {
-        ConfiguredMember m1 = SampleCluster.configured("m1", Optional.of(NODE.member()), SampleCluster.peerUrl(1));
-        Dependencies defaults = new EngineFixture(new FakeConnections(), Seen.endpoint(2), Duration.ofSeconds(1))
+        ConfiguredMember m1 = ClusterFixture.configured("m1", Optional.of(NODE.member()), ClusterFixture.peerUrl(1));
+        Dependencies defaults = new EngineFixture(
+                        new FakeConnections(), Observations.endpoint(2), Duration.ofSeconds(1))
                 .with(unit, this::observe, new InMemoryOperationStore(), time);
         return new Dependencies(
                 defaults.unit(),
@@ -150,13 +151,13 @@ final class MemberReplacementTest {
     }
 
     private HealthObservation observe() {
-        return SampleCluster.led(3, 2)
-                .backend(1, DB_SIZE, DB_SIZE)
-                .backend(2, DB_SIZE, DB_SIZE)
-                .backend(3, DB_SIZE, DB_SIZE)
+        return ClusterFixture.withLeader(3, 2)
+                .dbSize(1, DB_SIZE, DB_SIZE)
+                .dbSize(2, DB_SIZE, DB_SIZE)
+                .dbSize(3, DB_SIZE, DB_SIZE)
                 .observedAt(now.get())
                 .unit(Optional.of(unit.state()))
-                .seen();
+                .observation();
     }
 
     private KvHash hash(URI endpoint, long revision, Duration timeout) throws EtcdException {
@@ -169,12 +170,12 @@ final class MemberReplacementTest {
             throw new EtcdException(EtcdException.Kind.TIMEOUT, "no answer within " + timeout.toSeconds() + " s");
         }
         now.addAndGet(hashDuration.toNanos());
-        return new KvHash(endpoint.equals(Seen.endpoint(3)) ? m3Hash : 1, 50, revision);
+        return new KvHash(endpoint.equals(Observations.endpoint(3)) ? m3Hash : 1, 50, revision);
     }
 
     /**
      * Members that know their hashes, and no disruption record. They are not real, because nobody can wait in a test
-     * until 8 GiB are hashed. {@code AgentsRecoverMembersIT} compares the data of real ones. Any other call fails.
+     * until 8 GiB are hashed. {@code RecoverIT} compares the data of real ones. Any other call fails.
      */
     private final class FakeConnections implements EtcdConnections {
 

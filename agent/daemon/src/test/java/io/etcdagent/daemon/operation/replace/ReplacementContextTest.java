@@ -9,8 +9,8 @@ import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.gates.ConfiguredMember;
 import io.etcdagent.daemon.operation.ReplacementPlan;
-import io.etcdagent.daemon.testing.SampleCluster;
-import io.etcdagent.daemon.testing.Seen;
+import io.etcdagent.daemon.testing.ClusterFixture;
+import io.etcdagent.daemon.testing.Observations;
 import java.net.URI;
 import java.util.List;
 import java.util.Optional;
@@ -20,19 +20,20 @@ import org.junit.jupiter.api.Test;
 /** Tests which member is removed and which one is added if m1 of three members is dead. */
 class ReplacementContextTest {
 
-    private static final ConfiguredMember M1 = new ConfiguredMember("m1", List.of(peerUrl(1)), Optional.of(Seen.id(1)));
+    private static final ConfiguredMember M1 =
+            new ConfiguredMember("m1", List.of(peerUrl(1)), Optional.of(Observations.id(1)));
 
     @Test
     void theDeadMemberGoesAndANewOneIsAdded() {
         assertEquals(
-                new ReplacementPlan(Seen.id(1).hex(), null, false),
-                withHealthyPeers(Seen.silent(1)).plan());
+                new ReplacementPlan(Observations.id(1).hex(), null, false),
+                withHealthyPeers(Observations.unreachable(1)).plan());
     }
 
     @Test
     void whatAnEarlierAttemptLeftIsUsedOrGoes() {
         Optional<MemberId> none = Optional.empty();
-        Optional<MemberId> leftover = Optional.of(Seen.id(7));
+        Optional<MemberId> leftover = Optional.of(Observations.id(7));
         assertPlan(none, none, withHealthyPeers(), "it is off the list already");
         assertPlan(none, leftover, withHealthyPeers(unstarted(7, true)), "a learner is used");
         assertPlan(
@@ -47,9 +48,9 @@ class ReplacementContextTest {
 
     @Test
     void onlyALearnerThatHadJoinedStaysALearner() {
-        assertTrue(withHealthyPeers(Seen.learner(1, 5)).plan().staysLearner());
+        assertTrue(withHealthyPeers(Observations.learner(1, 5)).plan().staysLearner());
         assertFalse(withHealthyPeers(unstarted(7, true)).plan().staysLearner());
-        assertFalse(withHealthyPeers(Seen.silent(1)).plan().staysLearner());
+        assertFalse(withHealthyPeers(Observations.unreachable(1)).plan().staysLearner());
     }
 
     private static void assertPlan(
@@ -66,20 +67,24 @@ class ReplacementContextTest {
         for (String version : List.of("3.3.27", "2.3.8", "", "unknown")) {
             assertFalse(supportsLearners("3.4.23", version), version);
         }
-        assertFalse(context(Seen.silent(1), Seen.silent(2)).supportsLearners(), "nobody tells its version");
+        assertFalse(
+                context(Observations.unreachable(1), Observations.unreachable(2))
+                        .supportsLearners(),
+                "nobody tells its version");
     }
 
     private static boolean supportsLearners(String version2, String version3) {
-        return context(Seen.silent(1), memberWithVersion(2, version2), memberWithVersion(3, version3))
+        return context(Observations.unreachable(1), memberWithVersion(2, version2), memberWithVersion(3, version3))
                 .supportsLearners();
     }
 
     @Test
     void theRemovedMemberIsStillListedUntilItIsNot() {
-        ReplacementContext before = withHealthyPeers(Seen.silent(1));
+        ReplacementContext before = withHealthyPeers(Observations.unreachable(1));
 
         assertEquals(
-                Optional.of(Seen.id(1)), before.memberToRemove(before.plan()).map(Member::id));
+                Optional.of(Observations.id(1)),
+                before.memberToRemove(before.plan()).map(Member::id));
         assertEquals(Optional.empty(), withHealthyPeers().memberToRemove(before.plan()));
         assertEquals(Optional.empty(), before.memberToRemove(withHealthyPeers().plan()), "nothing is to be removed");
     }
@@ -87,14 +92,15 @@ class ReplacementContextTest {
     @Test
     void whatIsToGoNeverTakesThePlaceOfTheDeadMember() {
         for (ReplacementContext before :
-                List.of(withHealthyPeers(Seen.silent(1)), withHealthyPeers(unstarted(7, false)))) {
+                List.of(withHealthyPeers(Observations.unreachable(1)), withHealthyPeers(unstarted(7, false)))) {
             assertEquals(Optional.empty(), before.newMember(before.plan()));
         }
     }
 
     @Test
     void theNewMemberIsFoundByItsUrlAlsoWhenTheAnswerToTheAdditionWasLost() {
-        ReplacementPlan replacement = withHealthyPeers(Seen.silent(1)).plan();
+        ReplacementPlan replacement =
+                withHealthyPeers(Observations.unreachable(1)).plan();
 
         for (MemberObservation added : List.of(unstarted(7, true), namedMember(7, "m1", peerUrl(1)))) {
             assertEquals(Optional.of(added.member()), withHealthyPeers(added).newMember(replacement));
@@ -107,9 +113,9 @@ class ReplacementContextTest {
         ReplacementContext observations = withHealthyPeers();
         assertFalse(observations.wasNewMemberRemoved(new ReplacementPlan(null, null, false)));
         assertTrue(observations.wasNewMemberRemoved(
-                new ReplacementPlan(null, Seen.id(4).hex(), false)));
+                new ReplacementPlan(null, Observations.id(4).hex(), false)));
         assertFalse(observations.wasNewMemberRemoved(
-                new ReplacementPlan(null, Seen.id(3).hex(), false)));
+                new ReplacementPlan(null, Observations.id(3).hex(), false)));
     }
 
     // ---- ETCD_INITIAL_CLUSTER ----
@@ -119,12 +125,18 @@ class ReplacementContextTest {
         String expected = "m2=http://127.0.0.2:2380,m3=http://127.0.0.3:2380,m1=http://127.0.0.1:2380";
 
         assertEquals(
-                expected, initialCluster(Seen.silent(1), Seen.voter(2, 9), Seen.voter(3, 9)), "before the removal");
-        assertEquals(expected, initialCluster(Seen.voter(2, 9), Seen.voter(3, 9)), "after it");
+                expected,
+                initialCluster(Observations.unreachable(1), Observations.voter(2, 9), Observations.voter(3, 9)),
+                "before the removal");
+        assertEquals(expected, initialCluster(Observations.voter(2, 9), Observations.voter(3, 9)), "after it");
         assertEquals(
-                expected, initialCluster(unstarted(7, true), Seen.voter(2, 9), Seen.voter(3, 9)), "after the addition");
+                expected,
+                initialCluster(unstarted(7, true), Observations.voter(2, 9), Observations.voter(3, 9)),
+                "after the addition");
         assertEquals(
-                expected, initialCluster(Seen.voter(2, 9), Seen.learner(3, 9)), "a learner is a member like others");
+                expected,
+                initialCluster(Observations.voter(2, 9), Observations.learner(3, 9)),
+                "a learner is a member like others");
     }
 
     @Test
@@ -137,8 +149,9 @@ class ReplacementContextTest {
     @Test
     void itsOwnUrlsAreAllTold() {
         ConfiguredMember multipleUrls =
-                new ConfiguredMember("m1", List.of(peerUrl(1), peerUrl(9)), Optional.of(Seen.id(1)));
-        ReplacementContext context = new ReplacementContext(multipleUrls, Seen.by(1, Seen.silent(1), Seen.voter(2, 9)));
+                new ConfiguredMember("m1", List.of(peerUrl(1), peerUrl(9)), Optional.of(Observations.id(1)));
+        ReplacementContext context = new ReplacementContext(
+                multipleUrls, Observations.clusterView(1, Observations.unreachable(1), Observations.voter(2, 9)));
 
         assertEquals(
                 "m2=http://127.0.0.2:2380,m1=http://127.0.0.1:2380,m1=http://127.0.0.9:2380", context.initialCluster());
@@ -149,7 +162,7 @@ class ReplacementContextTest {
     void anotherThatWasAddedAndHasNotJoinedIsToldToo() {
         assertEquals(
                 "m2=http://127.0.0.2:2380,8000000000000004=http://127.0.0.4:2380,m1=http://127.0.0.1:2380",
-                initialCluster(Seen.voter(2, 9), namedMember(4, "", peerUrl(4))));
+                initialCluster(Observations.voter(2, 9), namedMember(4, "", peerUrl(4))));
     }
 
     /** etcd treats all URLs with one name as one member, and then misses the other. */
@@ -172,12 +185,12 @@ class ReplacementContextTest {
     }
 
     private static ReplacementContext context(MemberObservation... observations) {
-        return new ReplacementContext(M1, Seen.by(1, observations));
+        return new ReplacementContext(M1, Observations.clusterView(1, observations));
     }
 
     /** These members, and the healthy members m2 and m3. */
     private static ReplacementContext withHealthyPeers(MemberObservation... members) {
-        return context(Stream.concat(Stream.of(members), Stream.of(Seen.voter(2, 9), Seen.voter(3, 9)))
+        return context(Stream.concat(Stream.of(members), Stream.of(Observations.voter(2, 9), Observations.voter(3, 9)))
                 .toArray(MemberObservation[]::new));
     }
 
@@ -187,11 +200,11 @@ class ReplacementContextTest {
 
     /** An entry at m1's URL that never joined. */
     private static MemberObservation unstarted(int number, boolean learner) {
-        return unreachable(new Member(Seen.id(number), "", List.of(peerUrl(1)), List.of(), learner));
+        return unreachable(new Member(Observations.id(number), "", List.of(peerUrl(1)), List.of(), learner));
     }
 
     private static MemberObservation namedMember(int number, String name, URI... peerUrls) {
-        return unreachable(new Member(Seen.id(number), name, List.of(peerUrls), List.of(), false));
+        return unreachable(new Member(Observations.id(number), name, List.of(peerUrls), List.of(), false));
     }
 
     private static MemberObservation unreachable(Member member) {
@@ -200,10 +213,10 @@ class ReplacementContextTest {
     }
 
     private static MemberObservation memberWithVersion(int number, String version) {
-        return SampleCluster.of(3)
-                .runs(number, version)
+        return ClusterFixture.of(3)
+                .version(number, version)
                 .cluster()
-                .observation(Seen.id(number))
+                .observation(Observations.id(number))
                 .orElseThrow();
     }
 }

@@ -22,7 +22,7 @@ import java.util.Optional;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Tests how the restored data is put in place. AgentsRebuildClusterIT has etcd's own program restore it. */
+/** Tests how the restored data is put in place. RebuildIT has etcd's own program restore it. */
 class RestoredDataTest {
 
     private static final String SUFFIX = "removed-op-1";

@@ -1,7 +1,7 @@
 package io.etcdagent.daemon.operation.replace;
 
-import static io.etcdagent.daemon.testing.SampleCluster.id;
-import static io.etcdagent.daemon.testing.SampleCluster.member;
+import static io.etcdagent.daemon.testing.ClusterFixture.id;
+import static io.etcdagent.daemon.testing.ClusterFixture.member;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 
@@ -11,8 +11,8 @@ import io.etcdagent.daemon.cluster.Liveness;
 import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.operation.RequestRefusedException;
-import io.etcdagent.daemon.testing.SampleCluster;
-import io.etcdagent.daemon.testing.Seen;
+import io.etcdagent.daemon.testing.ClusterFixture;
+import io.etcdagent.daemon.testing.Observations;
 import java.time.Duration;
 import java.util.List;
 import org.junit.jupiter.api.Test;
@@ -23,10 +23,10 @@ import org.junit.jupiter.params.provider.CsvSource;
 class RollbackAcceptanceTest {
 
     private static final MemberList RESTORED = new MemberList(new ClusterId(0x1f), List.of(member(9, "m1", false)));
-    private static final OtherCluster AT_LOCAL_ENDPOINT = new OtherCluster(Seen.endpoint(1), RESTORED);
+    private static final OtherCluster AT_LOCAL_ENDPOINT = new OtherCluster(Observations.endpoint(1), RESTORED);
 
-    private static SampleCluster restoredLocally() {
-        return SampleCluster.led(3, 2).servedBy(id(9), RESTORED.clusterId());
+    private static ClusterFixture restoredLocally() {
+        return ClusterFixture.withLeader(3, 2).servedBy(id(9), RESTORED.clusterId());
     }
 
     @ParameterizedTest
@@ -42,8 +42,8 @@ class RollbackAcceptanceTest {
     void aNewClusterIsAcceptedOnlyIfThePreviousOneCannotHaveAQuorum(
             Liveness second, Liveness third, boolean force, boolean accepted) throws RequestRefusedException {
         ClusterView view = restoredLocally()
-                .silent(2, second)
-                .silent(3, third)
+                .unreachable(2, second)
+                .unreachable(3, third)
                 .listAge(Duration.ofMinutes(1))
                 .cluster()
                 .withOtherClusters(List.of(AT_LOCAL_ENDPOINT));
@@ -59,13 +59,13 @@ class RollbackAcceptanceTest {
     @Test
     void twoLiveClustersAreNeverAccepted() {
         OtherCluster atPeerEndpoint = new OtherCluster(
-                Seen.endpoint(2), new MemberList(RESTORED.clusterId(), List.of(member(8, "m2", false))));
+                Observations.endpoint(2), new MemberList(RESTORED.clusterId(), List.of(member(8, "m2", false))));
         for (ClusterView view : List.of(
                 restoredLocally().cluster().withOtherClusters(List.of(AT_LOCAL_ENDPOINT)),
-                SampleCluster.of(3).silent(2).cluster().withOtherClusters(List.of(atPeerEndpoint)),
+                ClusterFixture.of(3).unreachable(2).cluster().withOtherClusters(List.of(atPeerEndpoint)),
                 restoredLocally()
-                        .silent(2)
-                        .silent(3)
+                        .unreachable(2)
+                        .unreachable(3)
                         .cluster()
                         .withOtherClusters(List.of(AT_LOCAL_ENDPOINT, atPeerEndpoint)))) {
             assertThrows(

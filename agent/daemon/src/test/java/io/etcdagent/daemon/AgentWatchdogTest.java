@@ -1,0 +1,131 @@
+package io.etcdagent.daemon;
+
+import io.etcdagent.daemon.config.AgentConfig;
+import io.etcdagent.daemon.config.ConfigReport;
+import io.etcdagent.daemon.config.SettingValues;
+import io.etcdagent.daemon.discovery.EtcdDiscovery;
+import io.etcdagent.daemon.storage.StateDirectory;
+import io.etcdagent.daemon.supervision.SystemdNotifier;
+import io.etcdagent.daemon.testing.FakeNotifySocket;
+import io.etcdagent.daemon.testing.FakeUnit;
+import io.etcdagent.daemon.unit.EtcdUnit;
+import io.etcdagent.daemon.unit.UnitState;
+import io.etcdagent.testkit.Await;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicInteger;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+
+/** Tests a whole agent with a real datagram socket in place of systemd's. The test blocks the agent's loops. */
+class AgentWatchdogTest {
+
+    private static final Duration TIMEOUT = Duration.ofSeconds(30);
+    private static final Duration WATCHDOG_TIMEOUT = Duration.ofMillis(500);
+    private static final Duration STALL_TIMEOUT = Duration.ofSeconds(4);
+    private static final String KEEP_ALIVE = "WATCHDOG=1";
+
+    @TempDir
+    Path directory;
+
+    private final CountDownLatch released = new CountDownLatch(1);
+    private final AtomicInteger blockedCalls = new AtomicInteger();
+    private volatile boolean blockUnitState;
+    private FakeNotifySocket notifySocket;
+    private Agent agent;
+
+    @BeforeEach
+    void setUp() throws Exception {
+        notifySocket = new FakeNotifySocket(directory.resolve("notify").toString());
+        agent = new Agent(config(), List::of, "test", new BlockingPlatform());
+        agent.start();
+    }
+
+    @AfterEach
+    void tearDown() {
+        blockUnitState = false;
+        released.countDown();
+        agent.close();
+        notifySocket.close();
+    }
+
+    @Test
+    void watchdog_healthLoopBlocked_stopsKeepAlives() throws Exception {
+        notifySocket.awaitLine(KEEP_ALIVE);
+        Await.until(
+                "the status line tells of cluster and unit",
+                TIMEOUT,
+                () -> notifySocket.lines(),
+                lines -> lines.stream()
+                        .anyMatch(line -> line.startsWith("STATUS=")
+                                && line.contains("UNAVAILABLE: ")
+                                && line.endsWith("; etcd.service active")));
+
+        blockUnitState = true;
+        Await.until("the health loop is held", TIMEOUT, () -> blockedCalls.get() == 1);
+        Await.until("no sign comes for as long as systemd waits for one", TIMEOUT, () -> {
+            long previousCount = notifySocket.count(KEEP_ALIVE);
+            TimeUnit.NANOSECONDS.sleep(WATCHDOG_TIMEOUT.multipliedBy(2).toNanos());
+            return notifySocket.count(KEEP_ALIVE) == previousCount;
+        });
+
+        // By now any other loop that makes no progress would count as stuck, too.
+        released.countDown();
+        notifySocket.awaitNext(KEEP_ALIVE);
+    }
+
+    private AgentConfig config() {
+        SettingValues values = SettingValues.of(Map.of(
+                "ETCD_AGENT_SOCKET",
+                directory.resolve("agent.sock").toString(),
+                "ETCD_AGENT_STATE_DIR",
+                directory.resolve("state").toString(),
+                "ETCD_AGENT_HEALTH_INTERVAL",
+                "1",
+                // No etcd answers there, and the agent runs nevertheless.
+                "ETCD_AGENT_ENDPOINT",
+                "http://127.0.0.1:1"));
+        return ConfigReport.of(values, unit -> EtcdDiscovery.DiscoveryResult.unknown(List.of()))
+                .config()
+                .orElseThrow();
+    }
+
+    private void block() {
+        blockedCalls.incrementAndGet();
+        try {
+            released.await();
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+        }
+    }
+
+    private final class BlockingPlatform extends Platform {
+
+        @Override
+        EtcdUnit unit(AgentConfig config, StateDirectory state) {
+            return new FakeUnit(() -> {
+                if (blockUnitState) {
+                    block();
+                }
+                return FakeUnit.state(UnitState.ActiveState.ACTIVE, "run");
+            });
+        }
+
+        @Override
+        SystemdNotifier.Environment notifyEnvironment() {
+            return new SystemdNotifier.Environment(Optional.of(notifySocket.address()), Optional.of(WATCHDOG_TIMEOUT));
+        }
+
+        @Override
+        Duration stallTimeout() {
+            return STALL_TIMEOUT;
+        }
+    }
+}

@@ -1,0 +1,364 @@
+package io.etcdagent.daemon;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import io.etcdagent.daemon.checks.Check;
+import io.etcdagent.daemon.coordination.Keys;
+import io.etcdagent.daemon.etcd.Alarm;
+import io.etcdagent.daemon.etcd.EtcdConnection;
+import io.etcdagent.daemon.etcd.EtcdException;
+import io.etcdagent.daemon.etcd.LeaseId;
+import io.etcdagent.daemon.etcd.MemberId;
+import io.etcdagent.daemon.etcd.RawStubs;
+import io.etcdagent.daemon.etcd.Transaction;
+import io.etcdagent.daemon.testing.TestConnections;
+import io.etcdagent.protocol.AlarmsView.AlarmView;
+import io.etcdagent.protocol.GateId;
+import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.HealthReport.CheckState;
+import io.etcdagent.protocol.OperationEvent;
+import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.OperationRequest;
+import io.etcdagent.protocol.OperationState;
+import io.etcdagent.protocol.OperationView;
+import io.etcdagent.protocol.Phase;
+import io.etcdagent.protocol.client.AgentException;
+import io.etcdagent.testkit.AgentsSetup;
+import io.etcdagent.testkit.Await;
+import io.etcdagent.testkit.Commands;
+import io.etcdagent.testkit.EtcdBinaries;
+import io.etcdagent.testkit.Etcdctl;
+import io.etcdagent.testkit.FaultPoints;
+import io.etcdagent.testkit.TestAgent;
+import io.etcdagent.testkit.TestAgents;
+import io.etcdagent.testkit.Workload;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.nio.file.attribute.BasicFileAttributes;
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.concurrent.TimeUnit;
+import java.util.function.IntFunction;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
+import java.util.stream.Collectors;
+import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.TestInstance;
+import org.junit.jupiter.api.Timeout;
+
+/** Tests how three real agents clear the alarm after etcd has reached its quota. */
+@TestInstance(TestInstance.Lifecycle.PER_CLASS)
+@Timeout(value = 20, unit = TimeUnit.MINUTES)
+final class ClearAlarmIT {
+
+    private static final Duration TIMEOUT = Duration.ofSeconds(90);
+    private static final long QUOTA = 12L << 20;
+    private static final String VALUE = "x".repeat(400_000);
+
+    /** Fills whole pages, so that little space in them stays free. */
+    private static final String SMALL_VALUE = "x".repeat(20_000);
+
+    private final TestConnections connections = TestConnections.plain();
+    private final Keys keys = new Keys("/etcd-agent");
+    private TestAgents agents;
+
+    @BeforeAll
+    void startAgents() {
+        agents = TestAgents.start(AgentsSetup.of(3)
+                .withEtcd(Map.of("ETCD_QUOTA_BACKEND_BYTES", Long.toString(QUOTA)))
+                .withEmbedded(InProcessAgent::start));
+    }
+
+    /** Makes sure that the next test begins with an empty cluster that accepts writes. */
+    @AfterEach
+    void resetCluster() throws AgentException {
+        agents.all().forEach(TestAgent::awaitResponding);
+        if (!alarms().isEmpty()) {
+            etcdctl().run("del", "--prefix", "/fill");
+            assertEquals(OperationState.SUCCEEDED, clear(agents.get(0)).state());
+        }
+        agents.awaitIdle();
+    }
+
+    @AfterAll
+    void stopAgents() {
+        agents.close();
+        connections.close();
+    }
+
+    private EtcdConnection member() {
+        return connections.get(agents.get(0).endpoint());
+    }
+
+    private void raise(Alarm alarm) {
+        try (RawStubs member = new RawStubs(agents.get(0).endpoint())) {
+            member.raise(alarm);
+        }
+    }
+
+    private Etcdctl etcdctl() {
+        return new Etcdctl(agents.get(0).endpoint());
+    }
+
+    /** Writes one key until etcd has no space left, so that nearly all data is history. */
+    private void fillWithHistory() {
+        fill(number -> Transaction.begin().put("/fill", VALUE));
+    }
+
+    /** Writes new keys until etcd has no space left, so that compaction frees nothing. */
+    private void fillWithKeys() {
+        fill(number -> {
+            Transaction transaction = Transaction.begin();
+            for (int i = 0; i < 20; i++) {
+                transaction = transaction.put("/fill/" + number + "/" + i, SMALL_VALUE);
+            }
+            return transaction;
+        });
+    }
+
+    private void fill(IntFunction<Transaction> transactionFactory) {
+        Await.until(
+                "all agents have reported their disk space",
+                TIMEOUT,
+                () -> etcdctl().keys(keys.prefix() + "/disk-space/").size() == 3);
+        boolean full = false;
+        for (int number = 0; !full; number++) {
+            try {
+                member().commit(transactionFactory.apply(number), TIMEOUT);
+            } catch (EtcdException e) {
+                assertEquals(EtcdException.Kind.NO_SPACE, e.kind(), e.getMessage());
+                full = true;
+            }
+        }
+        Await.until("the alarm stands", TIMEOUT, this::alarms, activeAlarms -> !activeAlarms.isEmpty());
+    }
+
+    private List<AlarmView> alarms() throws AgentException {
+        return agents.get(0).client().alarms().alarms();
+    }
+
+    private static OperationRequest request(boolean dryRun) {
+        return OperationRequest.of(OperationKind.CLEAR_ALARM)
+                .withReason("a test")
+                .withDryRun(dryRun);
+    }
+
+    private static OperationView clear(TestAgent agent) throws AgentException {
+        return agent.awaitResult(agent.submit(request(false)));
+    }
+
+    private static void assertRefusedBy(String gateName, OperationView result) {
+        assertEquals(OperationState.REFUSED, result.state(), result.message());
+        assertEquals(
+                List.of(gateName), result.gates().stream().map(GateView::name).toList(), result.message());
+    }
+
+    private static String memberId(TestAgent agent) throws AgentException {
+        return Objects.requireNonNull(agent.client().health().node().memberId());
+    }
+
+    private static Alarm newAlarm(TestAgent agent, String kind) throws AgentException {
+        return new Alarm(MemberId.parse(memberId(agent)), kind);
+    }
+
+    @Test
+    void clear_fullClusterUnderLoad_resumesWritesWithoutLoss() throws Exception {
+        try (Workload writers =
+                Workload.start(agents.all().stream().map(TestAgent::endpoint).toList(), 2)) {
+            writers.awaitMore(5, TIMEOUT);
+            fillWithHistory();
+            assertTrue(alarms().stream().allMatch(alarm -> alarm.alarm().equals("NOSPACE")), alarms().toString());
+            TestAgent coordinator = agents.followers().get(0);
+            Await.until(
+                    "health says so",
+                    TIMEOUT,
+                    () -> coordinator.client().health().checks(),
+                    checks -> checks.stream()
+                            .anyMatch(check ->
+                                    check.id().equals(Check.QUOTA_USE.id()) && check.state() != CheckState.OK));
+            assertDryRunChangesNothing(coordinator);
+
+            List<OperationEvent> events = coordinator.follow(coordinator.submit(request(false)));
+
+            OperationView result = events.get(events.size() - 1).operation();
+            assertEquals(OperationState.SUCCEEDED, result.state(), result.message());
+            assertEquals(
+                    List.of(Phase.QUEUE, Phase.CHECK, Phase.COMPACT, Phase.DEFRAGMENT, Phase.CLEANUP),
+                    events.stream()
+                            .map(event -> event.operation().phase())
+                            .distinct()
+                            .toList());
+            assertEquals(List.of(), alarms());
+            List<String> defragmentMessages = events.stream()
+                    .map(event -> event.operation().message())
+                    .filter(message -> message.contains(" is rewriting its backend file"))
+                    .toList();
+            assertEquals(3, defragmentMessages.size(), defragmentMessages.toString());
+            for (TestAgent agent : agents.all()) {
+                assertTrue(connections.get(agent.endpoint()).status(TIMEOUT).dbSize() < QUOTA / 2, agent.name());
+            }
+            writers.awaitMore(5, TIMEOUT);
+            assertEquals(List.of(), writers.stopAndFindLostWrites());
+        }
+    }
+
+    private void assertDryRunChangesNothing(TestAgent agent) throws AgentException {
+        List<AlarmView> initialAlarms = alarms();
+        long revision = etcdctl().revision();
+        String output = agent.follow(agent.submit(request(true))).stream()
+                .map(event -> event.operation().message())
+                .collect(Collectors.joining("\n"));
+        assertTrue(output.contains("compact the history before revision " + revision), output);
+        assertTrue(output.contains("dry run: all gates are open; nothing was done"), output);
+        assertEquals(initialAlarms, alarms());
+        assertEquals(revision, etcdctl().revision());
+    }
+
+    @Test
+    void clear_noAlarmCorruptAlarmOrLockHeld_isRefused() throws Exception {
+        TestAgent coordinator = agents.get(1);
+        assertRefusedBy("no-space-alarm", clear(coordinator));
+
+        raise(newAlarm(agents.get(0), "NOSPACE"));
+        Alarm corruptAlarm = newAlarm(agents.get(2), "CORRUPT");
+        raise(corruptAlarm);
+        assertRefusedBy("no-other-alarm", clear(coordinator));
+        assertTrue(member().alarms(TIMEOUT).contains(corruptAlarm));
+        member().disarm(corruptAlarm, TIMEOUT);
+
+        member().disarm(newAlarm(agents.get(0), "NOSPACE"), TIMEOUT);
+        LeaseId lease = member().grantLease(Duration.ofMinutes(10), TIMEOUT);
+        member().commit(Transaction.begin().put(keys.restartLockKey(lease), "an operator", lease), TIMEOUT);
+        raise(newAlarm(agents.get(0), "NOSPACE"));
+        assertRefusedBy("lock-free", clear(coordinator));
+        member().revokeLease(lease, TIMEOUT);
+        member().disarm(newAlarm(agents.get(0), "NOSPACE"), TIMEOUT);
+    }
+
+    @Test
+    void clear_unresponsiveMember_isRefused() throws Exception {
+        raise(newAlarm(agents.get(0), "NOSPACE"));
+        TestAgent follower = agents.followers().get(0);
+        TestAgent coordinator = agents.followers().get(1);
+        String pid = Long.toString(follower.etcd().orElseThrow().pid());
+        Commands.run(List.of("kill", "-STOP", pid));
+        try {
+            assertRefusedBy("all-members-healthy", clear(coordinator));
+        } finally {
+            Commands.run(List.of("kill", "-CONT", pid));
+        }
+        member().disarm(newAlarm(agents.get(0), "NOSPACE"), TIMEOUT);
+    }
+
+    @Test
+    @Tag("long")
+    void clear_tooLittleSpaceFreed_stopsAfterFirstMember() throws Exception {
+        fillWithKeys();
+        OperationView result = clear(agents.get(0));
+        assertEquals(OperationState.FAILED, result.state(), result.message());
+        assertTrue(result.message().contains("no other member is defragmented"), result.message());
+        assertTrue(result.message().contains("etcdctl del --prefix"), result.message());
+        assertEquals(Phase.DEFRAGMENT, result.phase());
+        etcdctl().run("del", "--prefix", "/fill");
+        assertEquals(OperationState.SUCCEEDED, clear(agents.get(1)).state());
+        assertEquals(List.of(), alarms());
+    }
+
+    @Test
+    @Tag("long")
+    void clear_agentKilledMidway_canBeRepeated() throws Exception {
+        fillWithHistory();
+        TestAgent agent = agents.get(1);
+        FaultPoints points = FaultPoints.of(agent);
+        points.arm("defragment.after");
+        FaultInjectingAgent.restartAsProcess(agent);
+        agent.submit(request(false));
+        points.awaitReached();
+        assertThrows(
+                EtcdException.class, () -> member().commit(Transaction.begin().put("/put", ""), TIMEOUT));
+
+        agent.kill();
+        points.disarm();
+        agent.start();
+        agent.awaitReady();
+        assertEquals("NOSPACE", alarms().get(0).alarm());
+        // The restarted agent cannot report its disk space under the alarm, so its own member is left to it.
+        assertTrue(clear(agents.get(2)).gates().stream().allMatch(gate -> gate.is(GateId.DISK_SPACE)));
+        if (!alarms().isEmpty()) {
+            assertEquals(OperationState.SUCCEEDED, clear(agent).state());
+        }
+        assertEquals(List.of(), alarms());
+    }
+
+    /** An agent that restarts under the alarm cannot write its report again. */
+    @Test
+    @Tag("long")
+    void clear_unknownDiskSpace_defragmentsOnlyLocalMember() throws Exception {
+        fillWithHistory();
+        for (TestAgent agent : List.of(agents.get(1), agents.get(2))) {
+            agent.restart();
+            agent.awaitReady();
+        }
+
+        OperationView firstResult = clear(agents.get(0));
+
+        assertEquals(OperationState.FAILED, firstResult.state(), firstResult.message());
+        assertEquals(
+                List.of(GateId.DISK_SPACE.wireName(), GateId.DISK_SPACE.wireName()),
+                firstResult.gates().stream().map(GateView::name).toList());
+        assertTrue(connections.get(agents.get(1).endpoint()).status(TIMEOUT).dbSize() > QUOTA / 2);
+        Object fileKey = databaseFileKey(agents.get(0));
+        assertEquals(1, clear(agents.get(1)).gates().size());
+        assertEquals(fileKey, databaseFileKey(agents.get(0)), "a defragmented member is left alone");
+        assertEquals(OperationState.SUCCEEDED, clear(agents.get(2)).state());
+    }
+
+    /** A defragmentation replaces the file. */
+    private static Object databaseFileKey(TestAgent agent) throws IOException {
+        return Files.readAttributes(agent.dataDirectory().resolve("member/snap/db"), BasicFileAttributes.class)
+                .fileKey();
+    }
+
+    @Test
+    @Tag("long")
+    void clear_quotaRaisedDuringAlarm_usesNewQuota() throws Exception {
+        try (TestAgents singleNode = TestAgents.start(AgentsSetup.of(1)
+                .withEtcd(Map.of("ETCD_QUOTA_BACKEND_BYTES", Long.toString(QUOTA)))
+                .withEmbedded(InProcessAgent::start))) {
+            TestAgent agent = singleNode.get(0);
+            EtcdConnection member = connections.get(agent.endpoint());
+            assertThrows(EtcdException.class, () -> {
+                for (int i = 0; i < 10_000; i++) {
+                    member.commit(Transaction.begin().put("/live/" + i, SMALL_VALUE), TIMEOUT);
+                }
+            });
+            Await.until(
+                    "the alarm is active",
+                    TIMEOUT,
+                    () -> !member.alarms(TIMEOUT).isEmpty());
+            OperationView result = clear(agent);
+            Matcher setting = Pattern.compile("ETCD_QUOTA_BACKEND_BYTES=\\d+").matcher(result.message());
+            assertTrue(setting.find(), result.message());
+
+            Path wrapper = agent.stateDirectory().resolveSibling("larger-quota");
+            Files.writeString(
+                    wrapper, "#!/bin/sh\nexport " + setting.group() + "\nexec " + EtcdBinaries.etcd() + " \"$@\"\n");
+            assertTrue(wrapper.toFile().setExecutable(true));
+            agent.replaceEtcdBinary(wrapper);
+            agent.destroyEtcd();
+            agent.runToSuccess(OperationKind.START);
+
+            assertEquals(OperationState.SUCCEEDED, clear(agent).state());
+            member.commit(Transaction.begin().put("/more", VALUE), TIMEOUT);
+        }
+    }
+}

@@ -1,0 +1,51 @@
+package io.etcdagent.daemon;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+
+import io.etcdagent.daemon.cluster.RollbackDetector;
+import io.etcdagent.protocol.AcceptRollbackRequest;
+import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.client.AgentProblemException;
+import io.etcdagent.testkit.AgentsSetup;
+import io.etcdagent.testkit.Await;
+import io.etcdagent.testkit.Etcdctl;
+import io.etcdagent.testkit.LogCapture;
+import io.etcdagent.testkit.TestAgent;
+import io.etcdagent.testkit.TestAgents;
+import java.time.Duration;
+import java.util.List;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+
+/** Tests a real agent whose etcd starts with the data of another cluster. */
+@Tag("long")
+final class ClusterMismatchIT {
+
+    private static final Duration TIMEOUT = Duration.ofSeconds(60);
+
+    @Test
+    void clusterMismatch_blocksStopsAndWritesUntilAccepted() throws Exception {
+        try (TestAgents agents = TestAgents.start(AgentsSetup.of(1).withEmbedded(InProcessAgent::start));
+                LogCapture registryLog = LogCapture.of("io.etcdagent.daemon.coordination.AgentRegistry")) {
+            TestAgent agent = agents.get(0);
+            agents.recreateCluster(agent);
+
+            Await.until(
+                    "a gate says what to do about the other cluster",
+                    TIMEOUT,
+                    () -> agent.client().gates().gates().stream()
+                            .anyMatch(gate -> String.valueOf(gate.remedy()).contains(RollbackDetector.ACCEPT_COMMAND)));
+            assertThrows(AgentProblemException.class, () -> agent.submit(OperationKind.RESTART));
+            Await.until(
+                    "the agent has tried to register",
+                    TIMEOUT,
+                    registryLog::lines,
+                    lines -> lines.toString().contains("it belongs to cluster"));
+            assertEquals(List.of(), new Etcdctl(agent.endpoint()).keys("/etcd-agent/"));
+
+            agent.client().acceptRollback(new AcceptRollbackRequest("recreated", false));
+            agents.awaitHealthy();
+        }
+    }
+}

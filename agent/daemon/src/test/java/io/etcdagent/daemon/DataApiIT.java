@@ -1,0 +1,134 @@
+package io.etcdagent.daemon;
+
+import static java.nio.charset.StandardCharsets.UTF_8;
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import io.etcdagent.daemon.etcd.LeaseId;
+import io.etcdagent.daemon.testing.SharedClusterExtension;
+import io.etcdagent.protocol.InspectLine.KeyView;
+import io.etcdagent.protocol.Problem;
+import io.etcdagent.protocol.client.AgentProblemException;
+import io.etcdagent.protocol.client.DataStream;
+import io.etcdagent.protocol.client.Download;
+import io.etcdagent.testkit.Etcdctl;
+import io.etcdagent.testkit.KeyWriter;
+import io.etcdagent.testkit.TestAgent;
+import io.etcdagent.testkit.TestAgents;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Base64;
+import java.util.List;
+import java.util.Optional;
+import java.util.Random;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.ExtendWith;
+import org.junit.jupiter.api.function.Executable;
+
+/** Tests what three real agents show of the data in etcd. */
+@ExtendWith(SharedClusterExtension.class)
+final class DataApiIT {
+
+    private static final Duration TIMEOUT = Duration.ofSeconds(60);
+
+    private static final Pattern KEY_VALUE_JSON = Pattern.compile("\\{\"key\":\"([^\"]*)\",\"create_revision\":(\\d+),"
+            + "\"mod_revision\":(\\d+),\"version\":(\\d+)(?:,\"value\":\"([^\"]*)\")?(?:,\"lease\":(\\d+))?\\}");
+
+    private static List<KeyView> readWithEtcdctl(TestAgents agents, String prefix, long revision) {
+        String json = new Etcdctl(agents.get(1).endpoint())
+                .run("get", prefix, "--prefix", "--rev=" + revision, "--write-out=json");
+        List<KeyView> keys = new ArrayList<>();
+        for (Matcher matcher = KEY_VALUE_JSON.matcher(json); matcher.find(); ) {
+            String value = Optional.ofNullable(matcher.group(5)).orElse("");
+            keys.add(new KeyView(
+                    matcher.group(1),
+                    Long.parseLong(matcher.group(2)),
+                    Long.parseLong(matcher.group(3)),
+                    Long.parseLong(matcher.group(4)),
+                    matcher.group(6) == null ? null : new LeaseId(Long.parseLong(matcher.group(6))).hex(),
+                    (long) Base64.getDecoder().decode(value).length,
+                    value));
+        }
+        return keys;
+    }
+
+    @Test
+    void keys_atEveryRevision_matchEtcdctl(TestAgents agents) throws Exception {
+        try (KeyWriter writer = new KeyWriter(agents.get(0).endpoint())) {
+            Random random = new Random(23);
+            long lease = writer.grantLease(3_600);
+            List<Long> revisions = new ArrayList<>();
+            for (int round = 0; round < 10; round++) {
+                for (int i = 0; i < 50; i++) {
+                    byte[] value = new byte[random.nextInt(200)];
+                    random.nextBytes(value);
+                    // Each key occurs only once in a transaction, because etcd refuses duplicates.
+                    writer.put(key(random.nextInt(40) * 50 + i), value, random.nextInt(4) == 0 ? lease : 0);
+                }
+                writer.flush();
+                for (int i = 0; i < 5; i++) {
+                    writer.delete(key(random.nextInt(2_000)));
+                }
+                revisions.add(writer.delete(key(5_000)));
+            }
+            for (long revision : revisions) {
+                List<KeyView> expected = readWithEtcdctl(agents, "/same/", revision);
+                KeyListing listing = KeyListing.fetch(
+                        agents.get(2), KeyListing.prefixQuery("/same/").revision(revision));
+                assertEquals(revision, listing.header().revision());
+                assertEquals(expected, listing.keys(), "at " + revision);
+            }
+            assertFalse(readWithEtcdctl(agents, "/same/", revisions.get(9)).isEmpty());
+        }
+    }
+
+    private static byte[] key(int number) {
+        byte[] key = ("/same/" + number / 100 + "/x").getBytes(UTF_8);
+        key[key.length - 1] = (byte) (number % 100 + 150);
+        return key;
+    }
+
+    @Test
+    void keysAndWatch_compactedRevision_reportOldestRevision(TestAgents agents) throws Exception {
+        try (KeyWriter writer = new KeyWriter(agents.get(0).endpoint())) {
+            TestAgent agent = agents.get(0);
+            writer.put("/gone", "1").flush();
+            long oldestRevision = writer.put("/gone", "2").flush();
+            writer.put("/gone", "3").flush();
+            writer.compact(oldestRevision);
+
+            String listError = expectProblem(() -> KeyListing.fetch(
+                            agent, KeyListing.prefixQuery("/gone").revision(oldestRevision - 1)))
+                    .detail();
+            assertTrue(listError.contains("with revision " + oldestRevision + " (the oldest)"), listError);
+            String watchError = expectProblem(() -> {
+                        try (DataStream watch = agent.client()
+                                .watch(KeyListing.prefixQuery("/gone").revision(oldestRevision - 1), TIMEOUT)) {
+                            watch.next();
+                        }
+                    })
+                    .detail();
+            assertTrue(watchError.contains("watch --rev " + oldestRevision), watchError);
+        }
+    }
+
+    private static Problem expectProblem(Executable request) {
+        return assertThrows(AgentProblemException.class, request).problem();
+    }
+
+    @Test
+    void snapshot_namedMember_isServedOrNotFound(TestAgents agents) throws Exception {
+        TestAgent agent = agents.get(0);
+        try (Download download = agent.client().snapshot("node3", TIMEOUT)) {
+            assertTrue(download.contentLength() > 0);
+        }
+        assertEquals(
+                404,
+                expectProblem(() -> agent.client().snapshot("nobody", TIMEOUT).close())
+                        .status());
+    }
+}

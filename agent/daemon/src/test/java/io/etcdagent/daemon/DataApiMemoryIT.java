@@ -1,0 +1,181 @@
+package io.etcdagent.daemon;
+
+import static java.nio.charset.StandardCharsets.UTF_8;
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import io.etcdagent.daemon.etcd.LeaseId;
+import io.etcdagent.protocol.InspectLine;
+import io.etcdagent.protocol.InspectLine.LeaseView;
+import io.etcdagent.protocol.Problem;
+import io.etcdagent.protocol.client.AgentException;
+import io.etcdagent.protocol.client.AgentProblemException;
+import io.etcdagent.protocol.client.DataQuery;
+import io.etcdagent.protocol.client.DataStream;
+import io.etcdagent.testkit.AgentsSetup;
+import io.etcdagent.testkit.Await;
+import io.etcdagent.testkit.KeyWriter;
+import io.etcdagent.testkit.TestAgent;
+import io.etcdagent.testkit.TestAgents;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Optional;
+import java.util.Random;
+import java.util.concurrent.Callable;
+import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.TestInstance;
+import org.junit.jupiter.api.function.Executable;
+
+/** Tests the agent with the heap size of a release, and with more keys and readers than in real use. */
+@Tag("long")
+@TestInstance(TestInstance.Lifecycle.PER_CLASS)
+final class DataApiMemoryIT {
+
+    private static final Duration TIMEOUT = Duration.ofSeconds(60);
+
+    /** Enough keys that their values do not fit into the heap. */
+    private static final int KEY_COUNT = 20_000;
+
+    private static final int VALUE_BYTES = 2_000;
+
+    private TestAgents agents;
+    private KeyWriter writer;
+
+    @BeforeAll
+    void startAgents() {
+        agents = TestAgents.start(AgentsSetup.of(1).withProgram(LimitedHeapAgent.withHeap(32, Map.of())));
+        writer = new KeyWriter(agents.get(0).endpoint());
+    }
+
+    @AfterAll
+    void stopAgents() {
+        writer.close();
+        agents.close();
+    }
+
+    @Test
+    void keys_stalledAndDisconnectedReaders_useBoundedMemory() throws Exception {
+        writer.fill("/many/", KEY_COUNT, VALUE_BYTES);
+        TestAgent agent = agents.get(0);
+        assertEquals(
+                KEY_COUNT,
+                KeyListing.fetch(agent, KeyListing.prefixQuery("/many/")).keys().size());
+        long initialKib = LimitedHeapAgent.memoryKib(agent, "VmRSS");
+
+        try (DataStream stalledStream = agent.client().keys(KeyListing.prefixQuery("/many/"), TIMEOUT)) {
+            for (int i = 0; i < 10; i++) {
+                try (DataStream abandonedStream =
+                        openWithRetry(() -> agent.client().keys(KeyListing.prefixQuery("/many/"), TIMEOUT))) {
+                    assertTrue(abandonedStream.next().key() != null);
+                }
+            }
+            Await.until(
+                    "those who left are forgotten",
+                    TIMEOUT,
+                    () -> KeyListing.fetch(
+                            agent,
+                            DataQuery.all().prefix("/many/".getBytes(UTF_8)).keysOnly()),
+                    listing -> listing.keys().size() == KEY_COUNT);
+            int count = 0;
+            while (stalledStream.next().trailer() == null) {
+                count++;
+            }
+            assertEquals(KEY_COUNT, count);
+        }
+        long growthKib = LimitedHeapAgent.memoryKib(agent, "VmHWM") - initialKib;
+        assertTrue(growthKib < 16 * 1024, "it has grown by " + growthKib + " KiB");
+    }
+
+    /**
+     * The maximum of parallel requests with the largest answers, and further requests on top. The agent must survive.
+     */
+    @Test
+    void streams_maxConcurrency_fitInHeap() throws Exception {
+        TestAgent agent = agents.get(0);
+        byte[] largeValue = new byte[1_400_000];
+        new Random(5).nextBytes(largeValue);
+        long firstRevision = 0;
+        for (int i = 0; i < 24; i++) {
+            long revision =
+                    writer.put(("/large/" + i).getBytes(UTF_8), largeValue, 0).flush();
+            firstRevision = firstRevision == 0 ? revision : firstRevision;
+        }
+        long lease = writer.grantLease(3_600);
+        for (int i = 0; i < 38_000; i++) {
+            writer.put(("/leased/" + i).getBytes(UTF_8), new byte[0], lease);
+        }
+        writer.flush();
+        DataQuery watchQuery = KeyListing.prefixQuery("/").revision(firstRevision);
+        for (int round = 0; round < 2; round++) {
+            List<DataStream> streams = new ArrayList<>();
+            try {
+                // These readers stop reading, so each request holds as much memory as it ever can.
+                for (int i = 0; i < 2; i++) {
+                    streams.add(openWithRetry(() -> agent.client().watch(watchQuery, TIMEOUT)));
+                }
+                assertEquals(
+                        503,
+                        expectProblem(() -> agent.client().watch(watchQuery, TIMEOUT))
+                                .status());
+                for (int i = 0; i < 3; i++) {
+                    streams.add(openWithRetry(() -> agent.client().keys(KeyListing.prefixQuery("/large/"), TIMEOUT)));
+                }
+                for (int i = 0; i < 6; i++) {
+                    Problem busyProblem = expectProblem(() -> agent.client().leases(DataQuery.all(), TIMEOUT));
+                    assertTrue(busyProblem.type().endsWith("busy"), busyProblem::toString);
+                }
+                for (DataStream reader : streams) {
+                    for (int i = 0; i < 20; i++) {
+                        InspectLine line = reader.next();
+                        assertTrue(line.key() != null || line.event() != null, line::toString);
+                    }
+                }
+            } finally {
+                streams.forEach(DataStream::close);
+            }
+            Await.until(
+                    "those who left are forgotten",
+                    TIMEOUT,
+                    () -> leaseKeys(agent, lease),
+                    keys -> keys.orElse(List.of()).size() == 38_000);
+        }
+        try (DataStream watch = openWithRetry(() -> agent.client().watch(watchQuery, TIMEOUT))) {
+            for (int i = 0; i < 24 + 38_000; i++) {
+                assertTrue(watch.next().event() != null);
+            }
+        }
+    }
+
+    /**
+     * Repeats a request until there is room for it: the agent may not have noticed yet that another reader has left.
+     */
+    private static DataStream openWithRetry(Callable<DataStream> request) {
+        return Await.until("there is room for one more", TIMEOUT, request, ignored -> true);
+    }
+
+    /** The keys of a lease; empty if the agent has no room for the request. */
+    private static Optional<List<String>> leaseKeys(TestAgent agent, long lease) throws AgentException {
+        try (DataStream leases = agent.client().leases(DataQuery.all(), TIMEOUT)) {
+            for (InspectLine line = leases.next(); line.trailer() == null; line = leases.next()) {
+                LeaseView leaseView = Objects.requireNonNull(line.lease());
+                if (leaseView.id().equals(new LeaseId(lease).hex())) {
+                    return Optional.ofNullable(leaseView.keys());
+                }
+            }
+            return Optional.empty();
+        } catch (AgentProblemException e) {
+            return Optional.empty();
+        }
+    }
+
+    private static Problem expectProblem(Executable request) {
+        return assertThrows(AgentProblemException.class, request).problem();
+    }
+}

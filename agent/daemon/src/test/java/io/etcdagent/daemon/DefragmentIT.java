@@ -1,0 +1,121 @@
+package io.etcdagent.daemon;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import io.etcdagent.daemon.etcd.EtcdConnection;
+import io.etcdagent.daemon.testing.Fragmentation;
+import io.etcdagent.daemon.testing.SharedClusterExtension;
+import io.etcdagent.daemon.testing.TestConnections;
+import io.etcdagent.protocol.OperationEvent;
+import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.OperationState;
+import io.etcdagent.protocol.OperationView;
+import io.etcdagent.protocol.OperationView.DbSizeChange;
+import io.etcdagent.protocol.Phase;
+import io.etcdagent.testkit.FaultPoints;
+import io.etcdagent.testkit.OutageObserver;
+import io.etcdagent.testkit.TestAgent;
+import io.etcdagent.testkit.TestAgents;
+import io.etcdagent.testkit.Workload;
+import java.time.Duration;
+import java.util.List;
+import java.util.Objects;
+import java.util.concurrent.TimeUnit;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.extension.ExtendWith;
+
+/** Tests how three real agents defragment their members, and what happens if they die or are disturbed meanwhile. */
+@ExtendWith(SharedClusterExtension.class)
+@Timeout(value = 10, unit = TimeUnit.MINUTES)
+final class DefragmentIT {
+
+    private static final Duration TIMEOUT = Duration.ofSeconds(90);
+
+    private final TestConnections connections = TestConnections.plain();
+
+    @AfterEach
+    void disconnect() {
+        connections.close();
+    }
+
+    @Test
+    void defragment_leaderUnderLoad_movesLeaderAndFreesSpace(TestAgents agents) throws Exception {
+        TestAgent leader = agents.leader();
+        TestAgent follower = agents.followers().get(0);
+        EtcdConnection etcd = connections.get(leader.endpoint());
+        new Fragmentation(etcd).create();
+        long followerSize = dbSize(follower);
+        try (OutageObserver observer = OutageObserver.ofAgents(agents.all());
+                Workload writers = Workload.start(
+                        agents.all().stream().map(TestAgent::endpoint).toList(), 2)) {
+            List<OperationEvent> events = leader.follow(leader.submit(OperationKind.DEFRAGMENT));
+
+            OperationView result = events.get(events.size() - 1).operation();
+            assertEquals(OperationState.SUCCEEDED, result.state(), result.message());
+            assertEquals(
+                    List.of(
+                            Phase.QUEUE,
+                            Phase.CHECK,
+                            Phase.MOVE_LEADER,
+                            Phase.RECORD,
+                            Phase.DEFRAGMENT,
+                            Phase.VERIFY,
+                            Phase.CLEANUP),
+                    events.stream()
+                            .map(event -> event.operation().phase())
+                            .distinct()
+                            .toList());
+            DbSizeChange sizeChange = Objects.requireNonNull(result.dbSize());
+            assertTrue(sizeChange.bytesAfter() < sizeChange.bytesBefore() / 2, sizeChange.toString());
+            writers.awaitMore(5, TIMEOUT);
+            assertEquals(List.of(), writers.stopAndFindLostWrites());
+            assertEquals(List.of(), observer.outages());
+        }
+        assertFalse(leader.isLeader());
+        assertTrue(dbSize(follower) >= followerSize, "only the member that was asked is defragmented");
+    }
+
+    @Test
+    void defragment_peerFailsBeforeRecheck_isRefused(TestAgents agents) throws Exception {
+        TestAgent agent = agents.followers().get(0);
+        TestAgent peer = agents.followers().get(1);
+        FaultPoints points = FaultPoints.of(agent);
+        points.arm("defragment.after");
+        String operationId = agent.submit(OperationKind.DEFRAGMENT);
+        points.awaitReached();
+        peer.destroyEtcd();
+        points.release();
+
+        OperationView result = agent.awaitResult(operationId);
+        assertEquals(OperationState.REFUSED, result.state(), result.message());
+        assertTrue(result.message().contains("nothing was done: blocked by "), result.message());
+        assertEquals(null, agent.client().lock().disruption());
+        peer.runToSuccess(OperationKind.START);
+    }
+
+    @Test
+    @Tag("long")
+    void defragment_etcdCrashes_startsItAgain(TestAgents agents) throws Exception {
+        TestAgent agent = agents.followers().get(0);
+        FaultPoints points = FaultPoints.of(agent);
+        points.arm("verify.before");
+        String operationId = agent.submit(OperationKind.DEFRAGMENT);
+        points.awaitReached();
+        agent.destroyEtcd();
+        points.release();
+
+        OperationView result = agent.awaitResult(operationId);
+        assertEquals(OperationState.SUCCEEDED, result.state(), result.message());
+        assertTrue(agent.etcd().isPresent());
+        assertEquals(null, agent.client().lock().disruption());
+    }
+
+    private long dbSize(TestAgent agent) throws Exception {
+        return connections.get(agent.endpoint()).status(TIMEOUT).dbSize();
+    }
+}

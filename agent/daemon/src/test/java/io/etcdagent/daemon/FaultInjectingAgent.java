@@ -1,0 +1,176 @@
+package io.etcdagent.daemon;
+
+import io.etcdagent.daemon.config.AgentConfig;
+import io.etcdagent.daemon.operation.OperationCheckpoint;
+import io.etcdagent.daemon.operation.OperationStore;
+import io.etcdagent.daemon.operation.OperationStoreException;
+import io.etcdagent.daemon.storage.StateDirectory;
+import io.etcdagent.daemon.testing.FakeTime;
+import io.etcdagent.daemon.time.Time;
+import io.etcdagent.daemon.unit.EtcdUnit;
+import io.etcdagent.daemon.unit.JoinSettings;
+import io.etcdagent.daemon.unit.ManualCommands;
+import io.etcdagent.daemon.unit.RescueTimer;
+import io.etcdagent.daemon.unit.UnitException;
+import io.etcdagent.daemon.unit.UnitState;
+import io.etcdagent.testkit.AgentProgram;
+import io.etcdagent.testkit.FaultPoints;
+import io.etcdagent.testkit.TestAgent;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+
+/**
+ * The agent as shipped, with two additions for tests: its operations can be held ({@link FaultPoints}) before and after
+ * each phase is written to the journal, and right before and after they stop or start etcd; and its monotonic clock can
+ * be advanced.
+ *
+ * <p>The points are in the directory of the control socket. {@code PATIENCE_SECONDS} in the environment is how long a
+ * rollout waits for a closed gate, as shipped if unset.
+ */
+public final class FaultInjectingAgent {
+
+    private FaultInjectingAgent() {}
+
+    public static void main(String[] arguments) throws InterruptedException {
+        Map<String, String> environment = System.getenv();
+        System.exit(Main.run(arguments, environment, System.out, System.err, createPlatform(environment)));
+    }
+
+    /** The agent in a separate process, which a test can kill. */
+    static final AgentProgram PROGRAM = new AgentProgram(FaultInjectingAgent.class.getName(), Map.of());
+
+    /** Ends an agent and starts it again as {@link #PROGRAM}. */
+    static void restartAsProcess(TestAgent agent) {
+        agent.terminate();
+        agent.start(PROGRAM);
+        agent.awaitReady();
+    }
+
+    static Platform createPlatform(Map<String, String> environment) {
+        return new FaultInjectingPlatform(
+                environment,
+                new FaultPoints(Path.of(environment.get("ETCD_AGENT_SOCKET")).resolveSibling(".")),
+                Optional.ofNullable(environment.get("PATIENCE_SECONDS"))
+                        .map(Long::parseLong)
+                        .map(Duration::ofSeconds));
+    }
+
+    private static final class FaultInjectingPlatform extends ChildProcessPlatform {
+
+        private final FaultPoints points;
+        private final Optional<Duration> gateTimeout;
+
+        FaultInjectingPlatform(Map<String, String> environment, FaultPoints points, Optional<Duration> gateTimeout) {
+            super(environment);
+            this.points = points;
+            this.gateTimeout = gateTimeout;
+        }
+
+        @Override
+        EtcdUnit unit(AgentConfig config, StateDirectory state) throws IOException, UnitException {
+            return new FaultInjectingUnit(super.unit(config, state), points);
+        }
+
+        @Override
+        OperationStore operationStore(StateDirectory state) {
+            return new FaultInjectingStore(super.operationStore(state), points);
+        }
+
+        @Override
+        Time time() {
+            return new FakeTime(() -> System.nanoTime() + points.clockOffset().toNanos());
+        }
+
+        /** Short enough for a test to wait for. */
+        @Override
+        Duration nodeCheckInterval() {
+            return Duration.ofSeconds(3);
+        }
+
+        @Override
+        Duration rolloutGateTimeout() {
+            return gateTimeout.orElseGet(super::rolloutGateTimeout);
+        }
+    }
+
+    /** The fault points {@code PHASE.before} and {@code PHASE.after}, around the journal entry for the phase. */
+    private record FaultInjectingStore(OperationStore delegate, FaultPoints points) implements OperationStore {
+
+        @Override
+        public Optional<OperationCheckpoint> read() throws OperationStoreException {
+            return delegate.read();
+        }
+
+        @Override
+        public void write(OperationCheckpoint entry) throws OperationStoreException {
+            points.reach(entry.phase().wireName() + ".before");
+            delegate.write(entry);
+            points.reach(entry.phase().wireName() + ".after");
+        }
+    }
+
+    /**
+     * The fault points {@code etcd-stop.before}, after the last look, and {@code etcd-stop.after}, and the same for the
+     * start.
+     */
+    private record FaultInjectingUnit(EtcdUnit delegate, FaultPoints points) implements EtcdUnit {
+
+        @Override
+        public String name() {
+            return delegate.name();
+        }
+
+        @Override
+        public ManualCommands manualCommands() {
+            return delegate.manualCommands();
+        }
+
+        @Override
+        public UnitState state() throws UnitException {
+            return delegate.state();
+        }
+
+        @Override
+        public void stop(Duration timeout) throws UnitException {
+            points.reach("etcd-stop.before");
+            delegate.stop(timeout);
+            points.reach("etcd-stop.after");
+        }
+
+        @Override
+        public void start() throws UnitException {
+            points.reach("etcd-start.before");
+            delegate.start();
+            points.reach("etcd-start.after");
+        }
+
+        @Override
+        public List<String> logTail(int lines) throws UnitException {
+            return delegate.logTail(lines);
+        }
+
+        @Override
+        public List<String> invocationLog(int lines) throws UnitException {
+            return delegate.invocationLog(lines);
+        }
+
+        @Override
+        public List<String> invocationLog(String invocation, int lines) throws UnitException {
+            return delegate.invocationLog(invocation, lines);
+        }
+
+        @Override
+        public RescueTimer rescueTimer() {
+            return delegate.rescueTimer();
+        }
+
+        @Override
+        public JoinSettings joinSettings() {
+            return delegate.joinSettings();
+        }
+    }
+}

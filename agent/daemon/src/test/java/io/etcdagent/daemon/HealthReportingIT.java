@@ -1,0 +1,203 @@
+package io.etcdagent.daemon;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTimeoutPreemptively;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import io.etcdagent.daemon.checks.Check;
+import io.etcdagent.daemon.preflight.PreflightReport;
+import io.etcdagent.daemon.testing.SharedClusterExtension;
+import io.etcdagent.protocol.DiagnosisReport;
+import io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice;
+import io.etcdagent.protocol.HealthReport.CheckView;
+import io.etcdagent.protocol.HealthReport.ExternalChange;
+import io.etcdagent.protocol.HealthReport.ExternalChangeKind;
+import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.Verdict;
+import io.etcdagent.protocol.client.AgentException;
+import io.etcdagent.protocol.client.AgentProblemException;
+import io.etcdagent.protocol.client.DataQuery;
+import io.etcdagent.protocol.client.DataStream;
+import io.etcdagent.protocol.client.Download;
+import io.etcdagent.testkit.Await;
+import io.etcdagent.testkit.Exposition;
+import io.etcdagent.testkit.TestAgent;
+import io.etcdagent.testkit.TestAgents;
+import java.time.Duration;
+import java.util.Arrays;
+import java.util.Optional;
+import java.util.Set;
+import java.util.concurrent.TimeUnit;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.extension.ExtendWith;
+
+/** Tests what three real agents report about a healthy and an unhealthy cluster, in health, diagnosis and metrics. */
+@ExtendWith(SharedClusterExtension.class)
+@Timeout(value = 10, unit = TimeUnit.MINUTES)
+final class HealthReportingIT {
+
+    private static final Duration TIMEOUT = Duration.ofSeconds(60);
+
+    @Test
+    void healthyCluster_isReportedInHealthDiagnosisAndMetrics(TestAgents agents) throws Exception {
+        TestAgent agent = agents.get(0);
+        assertEquals(
+                Stream.concat(Arrays.stream(Check.values()).map(Check::id), Stream.of(PreflightReport.CHECK_ID))
+                        .toList(),
+                agent.client().freshHealth().checks().stream()
+                        .map(CheckView::id)
+                        .toList());
+        for (TestAgent node : agents.all()) {
+            // On a busy machine, a single look may find that a member answers late.
+            Await.until(
+                    node.name() + " finds nothing wrong",
+                    TIMEOUT,
+                    () -> node.client().diagnosis(),
+                    report -> report.healthy()
+                            && report.findings().isEmpty()
+                            && report.skippedChecks().isEmpty());
+        }
+
+        Exposition page = Await.until(
+                "all of it is in the numbers", TIMEOUT, agent::metrics, HealthReportingIT::isHealthyAndMeasured);
+        assertEquals(agent.metric("etcd_server_quota_backend_bytes"), page.value("etcd_agent_quota_bytes"));
+        assertEquals(
+                Set.of(agents.leader().name()),
+                page.findAll("etcd_agent_member_is_leader").stream()
+                        .filter(sample -> sample.value() == 1)
+                        .map(sample -> sample.labels().getOrDefault("member", ""))
+                        .collect(Collectors.toSet()));
+        double startTimeSeconds =
+                ProcessHandle.current().info().startInstant().orElseThrow().toEpochMilli() / 1e3;
+        assertEquals(startTimeSeconds, page.value("process_start_time_seconds"), 1.5);
+        assertTrue(page.value("process_resident_memory_bytes") > 16 << 20, page::toString);
+    }
+
+    private static boolean isHealthyAndMeasured(Exposition page) {
+        return page.value("etcd_agent_health_stale") == 0
+                && page.value("etcd_agent_cluster_verdict", "verdict", "healthy") == 1
+                && page.findAll("etcd_agent_member_high_water_index").size() == 3
+                && page.findAll("etcd_agent_disk_free_bytes").size() == 1
+                && page.findAll("etcd_agent_etcd_metrics_up").stream().allMatch(sample -> sample.value() == 1)
+                && !page.findAll("etcd_agent_quota_bytes").isEmpty();
+    }
+
+    /**
+     * The member's own agent reports why it is down. The others only report that it is down, and stay healthy
+     * themselves.
+     */
+    @Test
+    void killedMember_isReportedAsExternalChange(TestAgents agents) throws Exception {
+        TestAgent victim = agents.followers().get(0);
+        TestAgent peer = agents.followers().get(1);
+        Optional<ExternalChange> initialChange = externalChange(victim);
+        // An agent learns how its etcd ended only if it started it. Its own restart does not count as one by somebody
+        // else.
+        victim.runToSuccess(OperationKind.RESTART);
+        victim.client().freshHealth();
+        assertEquals(initialChange, externalChange(victim));
+
+        victim.destroyEtcd();
+
+        ExternalChange change = Await.until(
+                        "it is told", TIMEOUT, () -> externalChange(victim), latest -> !latest.equals(initialChange))
+                .orElseThrow();
+        assertEquals(ExternalChangeKind.STOPPED, change.kind());
+        DiagnosisReport report = awaitPrimaryFinding(victim, "killed");
+        assertEquals(RecoveryAdvice.NOT_RECOMMENDED, report.findings().get(0).recovery());
+        assertTrue(report.findings().get(0).diagnosis().contains(victim.name() + " ("), report.toString());
+        Await.until(
+                "another agent finds its own member well, and at most that it does not reach this one",
+                TIMEOUT,
+                () -> peer.client().diagnosis(),
+                diagnosis -> diagnosis.healthy()
+                        && diagnosis.findings().stream()
+                                .allMatch(finding -> finding.id().equals("peer-unreachable")));
+        victim.runToSuccess(OperationKind.START);
+    }
+
+    private static Optional<ExternalChange> externalChange(TestAgent agent) throws AgentException {
+        return Optional.ofNullable(agent.client().health().node().externalChange());
+    }
+
+    @Test
+    void stoppedMember_isReportedByAllEvenWithoutQuorum(TestAgents agents) throws Exception {
+        TestAgent stoppedAgent = agents.followers().get(0);
+        TestAgent crashedAgent = agents.followers().get(1);
+        TestAgent survivor = agents.leader();
+        stoppedAgent.runToSuccess(OperationKind.STOP);
+        for (TestAgent agent : agents.all()) {
+            Await.until(
+                    agent.name() + " tells it",
+                    TIMEOUT,
+                    () -> agent.client().health().cluster().reasons().toString(),
+                    reasons -> reasons.contains(stoppedAgent.name() + " (")
+                            && reasons.contains("has been kept down on purpose since"));
+        }
+
+        crashedAgent.destroyEtcd();
+
+        Await.until(
+                "both are named, and the record is told as an old one",
+                TIMEOUT,
+                () -> survivor.client().health().cluster(),
+                cluster -> cluster.verdict() == Verdict.UNAVAILABLE
+                        && cluster.reasons().toString().contains(" s ago; now the disruption record")
+                        && cluster.reasons().toString().contains(crashedAgent.name()));
+        assertFalse(survivor.client().gates().passed());
+        awaitPrimaryFinding(survivor, "no-quorum");
+        assertServesOnlyStaleReads(survivor);
+        Await.until(
+                "the numbers say so",
+                TIMEOUT,
+                () -> survivor.metrics().value("etcd_agent_cluster_verdict", "verdict", "unavailable") == 1);
+        // A page that made a call to etcd would take seconds.
+        assertTimeoutPreemptively(TIMEOUT.dividedBy(2), () -> {
+            for (int i = 0; i < 20; i++) {
+                survivor.metrics();
+            }
+        });
+
+        // A start needs no quorum.
+        stoppedAgent.runToSuccess(OperationKind.START);
+        crashedAgent.runToSuccess(OperationKind.START);
+    }
+
+    private static void assertServesOnlyStaleReads(TestAgent survivor) throws Exception {
+        DataQuery query = DataQuery.all().keysOnly();
+        AgentProblemException listError = assertThrows(AgentProblemException.class, () -> {
+            try (DataStream keys = survivor.client().keys(query, TIMEOUT)) {
+                keys.next();
+            }
+        });
+        assertEquals(503, listError.problem().status());
+        assertTrue(
+                listError.problem().detail().contains("--consistency=s"),
+                listError.problem().detail());
+        AgentProblemException watchError = assertThrows(
+                AgentProblemException.class,
+                () -> survivor.client().watch(DataQuery.all(), TIMEOUT).close());
+        assertEquals(503, watchError.problem().status(), watchError.getMessage());
+        try (DataStream keys = survivor.client().keys(query.stale(), TIMEOUT)) {
+            assertTrue(keys.header().stale());
+            assertTrue(keys.next().key() != null);
+        }
+        try (Download snapshot = survivor.client().snapshot("", TIMEOUT)) {
+            assertTrue(snapshot.contentLength() > 0);
+        }
+    }
+
+    private static DiagnosisReport awaitPrimaryFinding(TestAgent agent, String id) {
+        return Await.until(
+                agent.name() + " finds " + id,
+                TIMEOUT,
+                () -> agent.client().diagnosis(),
+                report -> !report.findings().isEmpty()
+                        && report.findings().get(0).id().equals(id));
+    }
+}

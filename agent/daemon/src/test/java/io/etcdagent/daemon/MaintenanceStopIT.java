@@ -1,0 +1,121 @@
+package io.etcdagent.daemon;
+
+import static java.nio.file.StandardCopyOption.REPLACE_EXISTING;
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertNotNull;
+import static org.junit.jupiter.api.Assertions.assertNull;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import io.etcdagent.daemon.testing.SharedClusterExtension;
+import io.etcdagent.protocol.LockView;
+import io.etcdagent.protocol.LockView.DisruptionView;
+import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.Phase;
+import io.etcdagent.protocol.UnlockRequest;
+import io.etcdagent.protocol.client.AgentException;
+import io.etcdagent.protocol.client.AgentProblemException;
+import io.etcdagent.testkit.Await;
+import io.etcdagent.testkit.TestAgent;
+import io.etcdagent.testkit.TestAgents;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.Optional;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.ExtendWith;
+import org.junit.jupiter.api.function.Executable;
+
+/** Tests members that an operator keeps down: a stop, any work, and a start. */
+@ExtendWith(SharedClusterExtension.class)
+final class MaintenanceStopIT {
+
+    private final TestAgent agent;
+    private final TestAgent peer;
+
+    MaintenanceStopIT(TestAgents agents) {
+        this.agent = agents.followers().get(0);
+        this.peer = agents.followers().get(1);
+    }
+
+    @Test
+    void stop_keepsMemberDownAndBlocksPeersUntilStart() throws Exception {
+        String stopId = agent.runToSuccess(OperationKind.STOP).id();
+        assertEquals(Optional.empty(), agent.etcd());
+        restartAgent();
+        agent.awaitPendingWork("kept down on purpose");
+        assertEquals(Optional.empty(), agent.etcd());
+
+        DisruptionView record = peer.client().lock().disruption();
+        assertNotNull(record);
+        assertEquals(stopId, record.operation());
+        assertEquals(Phase.HOOK, record.phase());
+
+        // Refused at once and not queued until the member is started, because nobody would expect the restart then.
+        assertRefused(() -> peer.submit(OperationKind.RESTART), "has been kept down on purpose since");
+        assertRefused(() -> agent.submit(OperationKind.RESTART), "etcd-agentctl start");
+        assertRefused(() -> unlock(agent, "another", true), "not to another");
+        assertRefused(() -> unlock(agent, stopId, false), "start it again with: etcd-agentctl start");
+        assertRefused(() -> unlock(peer, stopId, false), "run this on");
+        assertNull(unlock(peer, stopId, true).disruption());
+        assertEquals(Optional.empty(), agent.etcd());
+
+        agent.runToSuccess(OperationKind.START);
+        assertTrue(agent.etcd().isPresent());
+        assertRefused(() -> unlock(agent, stopId, false), "there is no disruption record");
+    }
+
+    /** A boot or a package upgrade may start it. Here a restarted agent that has lost its journal does. */
+    @Test
+    void stop_memberStartedExternally_keepsRecordUntilStart() throws Exception {
+        agent.runToSuccess(OperationKind.STOP);
+        agent.terminate();
+        Path checkpointFile = agent.stateDirectory().resolve("operation.json");
+        Files.move(checkpointFile, checkpointFile.resolveSibling("operation.json.aside"), REPLACE_EXISTING);
+        agent.start();
+
+        agent.awaitPendingWork("somebody else started it");
+        assertTrue(agent.etcd().isPresent());
+        assertNotNull(peer.client().lock().disruption());
+
+        agent.runToSuccess(OperationKind.START);
+    }
+
+    @Test
+    void rebootLock_keepsMemberRunningAndBlocksPeersUntilStart() throws Exception {
+        long pid = agent.etcd().orElseThrow().pid();
+        String operationId = agent.runToSuccess(OperationKind.REBOOT_LOCK).id();
+        // An upgrade before the reboot restarts the agent.
+        restartAgent();
+
+        agent.awaitPendingWork("ready for a reboot of its host");
+        assertRefused(() -> agent.submit(OperationKind.RESTART), "etcd-agentctl reboot-lock release");
+        assertRefused(() -> unlock(agent, operationId, false), "reboot-lock release");
+        assertNotNull(peer.client().lock().disruption());
+
+        agent.runToSuccess(OperationKind.START);
+        assertNull(peer.client().lock().disruption());
+        assertEquals(pid, agent.etcd().orElseThrow().pid());
+    }
+
+    /** An agent that has just started does not know its cluster yet, and refuses all that concerns the lock. */
+    private void restartAgent() {
+        agent.restart();
+        Await.until(
+                agent.name() + " can read the lock",
+                Duration.ofSeconds(10),
+                () -> agent.client().lock() != null);
+    }
+
+    private static LockView unlock(TestAgent target, String operationId, boolean force) throws AgentException {
+        return target.client().unlock(new UnlockRequest(operationId, "why", force));
+    }
+
+    private static void assertRefused(Executable request, String expectedText) {
+        AgentProblemException problem = assertThrows(AgentProblemException.class, request);
+        assertEquals(409, problem.problem().status());
+        assertTrue(
+                problem.problem().detail().contains(expectedText),
+                problem.problem().detail());
+    }
+}

@@ -1,0 +1,179 @@
+package io.etcdagent.daemon;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertNotEquals;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import io.etcdagent.daemon.testing.SharedClusterExtension;
+import io.etcdagent.protocol.OperationEvent;
+import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.OperationRequest;
+import io.etcdagent.protocol.OperationState;
+import io.etcdagent.protocol.OperationView;
+import io.etcdagent.protocol.Problem.ConflictView;
+import io.etcdagent.protocol.Verdict;
+import io.etcdagent.protocol.client.AgentProblemException;
+import io.etcdagent.testkit.Await;
+import io.etcdagent.testkit.Commands;
+import io.etcdagent.testkit.FaultPoints;
+import io.etcdagent.testkit.TestAgent;
+import io.etcdagent.testkit.TestAgents;
+import java.nio.channels.FileChannel;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.nio.file.StandardCopyOption;
+import java.nio.file.StandardOpenOption;
+import java.time.Duration;
+import java.util.List;
+import java.util.Optional;
+import java.util.UUID;
+import java.util.stream.LongStream;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.ExtendWith;
+
+/** Tests what a controller can rely on, even if the agent is restarted meanwhile. */
+@ExtendWith(SharedClusterExtension.class)
+final class OperationHistoryIT {
+
+    private static final Duration TIMEOUT = Duration.ofSeconds(60);
+    private static final OperationRequest RESTART =
+            OperationRequest.of(OperationKind.RESTART).withReason("a test").withSettleSeconds(0.2);
+
+    private final TestAgents agents;
+    private final TestAgent agent;
+    private final FaultPoints points;
+    private final String idempotencyKey = UUID.randomUUID().toString();
+
+    OperationHistoryIT(TestAgents agents) {
+        this.agents = agents;
+        this.agent = agents.followers().get(0);
+        this.points = FaultPoints.of(agent);
+    }
+
+    @Test
+    void agentRestart_leavesEtcdRunningAndKeepsIdempotencyKeys() throws Exception {
+        long etcdPid = agent.etcd().orElseThrow().pid();
+        String firstId =
+                agent.client().startOperation(dryRun("once"), idempotencyKey).id();
+        List<OperationEvent> events = agent.follow(firstId);
+
+        agent.terminate();
+        assertEquals(etcdPid, agent.etcd().orElseThrow().pid());
+        agent.start();
+
+        // Its member has not answered the agent yet. The request waits for that, so nobody has to try again.
+        assertEquals(
+                OperationState.SUCCEEDED,
+                agent.awaitResult(agent.submit(dryRun("at once"))).state());
+        assertEquals(
+                firstId,
+                agent.client().startOperation(dryRun("once"), idempotencyKey).id());
+        assertEquals(events, agent.follow(firstId));
+        AgentProblemException reuseError = assertThrows(
+                AgentProblemException.class, () -> agent.client().startOperation(dryRun("twice"), idempotencyKey));
+        assertEquals(AgentProblemException.Kind.IDEMPOTENCY_KEY_REUSED, reuseError.kind());
+        assertEquals(
+                Optional.of(new ConflictView(firstId, "restart", "succeeded", "/v1/operations/" + firstId)),
+                reuseError.conflict());
+        assertEquals(etcdPid, agent.etcd().orElseThrow().pid());
+    }
+
+    private static OperationRequest dryRun(String reason) {
+        return OperationRequest.of(OperationKind.RESTART).withReason(reason).withDryRun(true);
+    }
+
+    /** Its agent is killed, and leaves a journal that cannot be read. */
+    @Test
+    void corruptCheckpoint_startsEtcdAndRefusesOperations() throws Exception {
+        FaultInjectingAgent.restartAsProcess(agent);
+        long oldPid = agent.etcd().orElseThrow().pid();
+        points.arm("etcd-stop.after");
+        String id = agent.client().startOperation(RESTART, idempotencyKey).id();
+        points.awaitReached();
+        agent.kill();
+        points.disarm();
+        agents.revokeLocks();
+        Path checkpointFile = agent.stateDirectory().resolve("operation.json");
+        Files.writeString(checkpointFile, "{");
+
+        agent.start();
+
+        Await.until("its etcd runs again", TIMEOUT, () -> agent.etcd().isPresent());
+        assertNotEquals(oldPid, agent.etcd().orElseThrow().pid());
+        Await.until("its record goes", TIMEOUT, () -> agent.client().lock().disruption() == null);
+        agent.awaitPendingWork("the journal " + checkpointFile + " cannot be read");
+        for (OperationKind kind : OperationKind.values()) {
+            AgentProblemException refusal = assertThrows(AgentProblemException.class, () -> agent.submit(kind));
+            assertTrue(
+                    refusal.problem().detail().contains("mv " + checkpointFile),
+                    refusal.problem().detail());
+        }
+        agent.terminate();
+        Files.move(
+                checkpointFile,
+                checkpointFile.resolveSibling("operation.json.aside"),
+                StandardCopyOption.REPLACE_EXISTING);
+        agent.start();
+
+        assertEquals(id, agent.client().startOperation(RESTART, idempotencyKey).id());
+        List<OperationEvent> events = agent.follow(id);
+        assertEquals(
+                LongStream.rangeClosed(1, events.size()).boxed().toList(),
+                events.stream().map(OperationEvent::sequence).toList());
+        OperationView result = events.get(events.size() - 1).operation();
+        assertEquals(OperationState.FAILED, result.state(), result.message());
+        assertTrue(result.message().contains("the result could not be saved"), result.message());
+    }
+
+    /** A pipe without a reader simulates the disk: it blocks every write for as long as the test wants. */
+    @Test
+    void restart_historyWriteHangs_isNotDelayed() throws Exception {
+        points.arm("check.after");
+        String id = agent.client().startOperation(RESTART, idempotencyKey).id();
+        points.awaitReached();
+        Path tempFile = agent.stateDirectory().resolve("operations").resolve(id + ".json.new");
+        // While the newest event is being saved, there is a file of that name.
+        Await.until(
+                "the pipe is made",
+                TIMEOUT,
+                () -> Commands.run(List.of("mkfifo", tempFile.toString())),
+                ignored -> true);
+        points.disarm();
+
+        try {
+            assertEquals(OperationState.SUCCEEDED, agent.awaitResult(id).state());
+        } finally {
+            // Opening the pipe for reading and writing does not block, and releases the writer. Later writes find no
+            // pipe.
+            FileChannel pipe = FileChannel.open(tempFile, StandardOpenOption.READ, StandardOpenOption.WRITE);
+            Files.delete(tempFile);
+            pipe.close();
+        }
+    }
+
+    @Test
+    void restart_inProgress_isReportedByPeersAndAsConflict() throws Exception {
+        points.arm("etcd-stop.after");
+        String id = agent.client().startOperation(RESTART, idempotencyKey).id();
+        Await.until(
+                "the other agent reports it",
+                TIMEOUT,
+                () -> agents.leader().client().health(),
+                report -> report.disruption() != null && report.cluster().verdict() != Verdict.HEALTHY);
+
+        AgentProblemException conflict =
+                assertThrows(AgentProblemException.class, () -> agent.submit(OperationKind.RESTART));
+        assertEquals(AgentProblemException.Kind.CONFLICT, conflict.kind());
+        assertEquals(
+                Optional.of(new ConflictView(id, "restart", "running", "/v1/operations/" + id)), conflict.conflict());
+
+        points.disarm();
+        assertEquals(OperationState.SUCCEEDED, agent.awaitResult(id).state());
+        Await.until(
+                "the other agent reports that it is over",
+                TIMEOUT,
+                () -> agents.leader().client().health(),
+                report -> report.disruption() == null && report.cluster().verdict() == Verdict.HEALTHY);
+    }
+}

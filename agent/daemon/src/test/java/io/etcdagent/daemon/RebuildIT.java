@@ -1,0 +1,472 @@
+package io.etcdagent.daemon;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import io.etcdagent.protocol.BackupRequest;
+import io.etcdagent.protocol.BackupsView;
+import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.HealthReport.CheckState;
+import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.OperationRequest;
+import io.etcdagent.protocol.OperationState;
+import io.etcdagent.protocol.OperationView;
+import io.etcdagent.protocol.client.AgentException;
+import io.etcdagent.testkit.AgentsSetup;
+import io.etcdagent.testkit.Await;
+import io.etcdagent.testkit.Commands;
+import io.etcdagent.testkit.EtcdBinaries;
+import io.etcdagent.testkit.Etcdctl;
+import io.etcdagent.testkit.FaultPoints;
+import io.etcdagent.testkit.FileTree;
+import io.etcdagent.testkit.TestAgent;
+import io.etcdagent.testkit.TestAgents;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.nio.file.StandardCopyOption;
+import java.time.Duration;
+import java.util.List;
+import java.util.Objects;
+import java.util.concurrent.TimeUnit;
+import java.util.regex.Pattern;
+import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+
+/** Tests how a cluster of three that has lost its quorum for good is rebuilt from what is left. */
+@Timeout(value = 10, unit = TimeUnit.MINUTES)
+final class RebuildIT {
+
+    private static final Duration TIMEOUT = Duration.ofSeconds(90);
+
+    private TestAgents agents;
+    private TestAgent first;
+    private TestAgent second;
+    private TestAgent third;
+
+    @BeforeEach
+    void startAgents() {
+        agents = TestAgents.start(AgentsSetup.of(3).withEmbedded(InProcessAgent::start));
+        first = agents.get(0);
+        second = agents.get(1);
+        third = agents.get(2);
+        new Etcdctl(first.endpoint()).run("put", "/kept", "a value");
+    }
+
+    @AfterEach
+    void stopAgents() {
+        agents.close();
+    }
+
+    @Test
+    void rebuild_twoDisksLost_createsClusterThatPeersCanJoin() throws Exception {
+        awaitHighWaterMark();
+        loseDisk(second);
+        loseDisk(third);
+
+        OperationView wrongNameResult = first.awaitResult(first.submit(rebuild("another cluster")));
+        assertEquals(OperationState.REFUSED, wrongNameResult.state(), wrongNameResult.message());
+        assertRefusedBy(rebuild(clusterName()).withOverrides(List.of()), "members-lost");
+        assertSucceeded(first.awaitResult(submitWithRetry(first, rebuild(clusterName()))));
+        assertEquals("a value", readValue(first));
+        assertEquals(1, memberCount());
+        second.restoreEtcdBinary();
+        assertDryRunKeepsClusterId(second);
+
+        assertSucceeded(second.awaitResult(submitWithRetry(second, recover(false))));
+        assertEquals("a value", readValue(second));
+        assertEquals(2, memberCount());
+    }
+
+    /**
+     * The second agent gets its request while the first one's etcd is down, so it cannot know about the first rebuild.
+     */
+    @Test
+    @Tag("long")
+    void rebuild_concurrentOnTwoHosts_reportsSplitBrain() throws Exception {
+        second.breakEtcd();
+        third.breakEtcd();
+        FaultPoints points = FaultPoints.of(first);
+        points.arm("start.before");
+        String firstOperationId = first.submit(rebuild(clusterName()));
+        points.awaitReached();
+        second.restoreEtcdBinary();
+
+        assertSucceeded(second.awaitResult(submitWithRetry(
+                second, withOverrides(rebuild(clusterName()), "members-lost", "wal-applied", "latest-data"))));
+        points.disarm();
+        OperationView result = first.awaitResult(firstOperationId);
+
+        assertEquals(OperationState.FAILED, result.state(), result.message());
+        assertTrue(result.message().contains("there is another cluster"), result.message());
+        for (TestAgent agent : List.of(first, second)) {
+            Await.until(
+                    agent.name() + " warns of the other cluster",
+                    TIMEOUT,
+                    () -> {
+                        // Without a request it looks for other clusters only once a minute.
+                        agent.awaitResult(agent.submit(rebuild(clusterName()).withDryRun(true)));
+                        return agent.client().health().checks();
+                    },
+                    checks -> checks.stream()
+                            .anyMatch(check ->
+                                    check.id().equals("other-cluster") && check.state() == CheckState.CRITICAL));
+        }
+    }
+
+    /** Each process of the agent continues where the previous one ended. */
+    @Test
+    @Tag("long")
+    void rebuild_agentKilled_undoesBeforeMoveAndResumesAfter() throws Exception {
+        FaultInjectingAgent.restartAsProcess(first);
+        second.breakEtcd();
+        third.breakEtcd();
+        FaultPoints points = FaultPoints.of(first);
+        points.arm("move-aside.before");
+        first.submit(rebuild(clusterName()));
+        points.awaitReached();
+        first.kill();
+        points.disarm();
+        first.start(FaultInjectingAgent.PROGRAM);
+        Await.until(
+                "nothing is left of it", TIMEOUT, () -> listFiles(first.dataDirectory()), List.of("member")::equals);
+
+        points.arm("move-aside.after");
+        submitWithRetry(first, withOverrides(rebuild(clusterName()), "members-lost", "wal-applied"));
+        points.awaitReached();
+        for (String point : List.of("start.before", "etcd-start.after", "cleanup.before")) {
+            first.kill();
+            points.arm(point);
+            first.start(FaultInjectingAgent.PROGRAM);
+            points.awaitReached();
+        }
+        first.kill();
+        points.disarm();
+        first.start();
+
+        Await.until("the cluster is made", TIMEOUT, () -> readValue(first).equals("a value") && memberCount() == 1);
+        first.awaitReady();
+        assertEquals(2, listFiles(first.dataDirectory()).size(), "the old data is kept, once");
+    }
+
+    /** By then this node has no data and is not on the member list. */
+    @Test
+    @Tag("long")
+    void rebuild_recoveryLostQuorum_usesItsSnapshot() throws Exception {
+        FaultInjectingAgent.restartAsProcess(first);
+        first.destroyEtcd();
+        FaultPoints points = FaultPoints.of(first);
+        points.arm("add.after");
+        String recoveryId = submitWithRetry(first, recover(false).withOverrides(List.of("data-unusable")));
+        points.awaitReached();
+        second.breakEtcd();
+        third.breakEtcd();
+        first.kill();
+        points.disarm();
+        first.start();
+
+        Path snapshot = first.stateDirectory().resolve("snapshots").resolve(recoveryId + ".db");
+        assertSucceeded(first.awaitResult(submitWithRetry(
+                first, withOverrides(rebuild(clusterName(), snapshot.toString()), "members-lost", "latest-data"))));
+
+        assertEquals("a value", readValue(first));
+        assertEquals(1, memberCount());
+    }
+
+    @Test
+    @Tag("long")
+    void rebuild_sameBackupTwice_invalidatesOldWatches() throws Exception {
+        String backup = backUp();
+        second.breakEtcd();
+        third.breakEtcd();
+        OperationRequest request = withOverrides(rebuild(clusterName(), backup), "members-lost", "latest-data");
+        assertSucceeded(first.awaitResult(submitWithRetry(first, request)));
+        Etcdctl etcd = new Etcdctl(first.endpoint());
+        write(first, 20);
+        long lastRevision = etcd.revision();
+
+        // Nothing is left that remembers the first rebuild.
+        first.terminate();
+        loseDisk(first);
+        Files.delete(first.stateDirectory().resolve("members.json"));
+        Files.deleteIfExists(first.stateDirectory().resolve("high-water.json"));
+        first.replaceEtcdBinary(createFailingEtcdWithTools());
+        first.start();
+        Await.until(
+                "its etcd has failed",
+                TIMEOUT,
+                () -> first.client().health().node().unit().activeState().matches("failed|inactive"));
+        first.restoreEtcdBinary();
+        OperationView result = first.awaitResult(submitWithRetry(first, request));
+
+        assertSucceeded(result);
+        assertFalse(result.message().contains("old data"), result.message());
+        if (EtcdBinaries.minorVersion() < 5 && etcd.revision() < lastRevision) {
+            assertTrue(result.message().contains("kube-apiserver"), result.message());
+            return;
+        }
+        assertTrue(etcd.revision() > lastRevision);
+        etcd.run("put", "/kept", "after the restore");
+        String watchError = assertThrows(
+                        IllegalStateException.class, () -> etcd.run("watch", "/kept", "--rev=" + (lastRevision + 1)))
+                .getMessage();
+        assertTrue(String.valueOf(watchError).contains("compacted"), watchError);
+        backUp();
+    }
+
+    @Test
+    @Tag("long")
+    void rebuild_fromBackup_memberWithNewerDataCanJoin() throws Exception {
+        OperationRequest request = rebuild(clusterName(), backUp());
+        write(first, 3);
+        awaitHighWaterMark();
+        assertRefusedBy(request, "no-quorum", "latest-data");
+        second.breakEtcd();
+        third.breakEtcd();
+        assertRefusedBy(request, "latest-data");
+        assertSucceeded(first.awaitResult(submitWithRetry(first, withOverrides(request, "latest-data"))));
+
+        second.restoreEtcdBinary();
+        String oldCluster = second.client().health().cluster().id();
+        String learner = new Etcdctl(first.endpoint()).addLearner("other", "http://127.0.0.1:1", TIMEOUT);
+        assertEquals(
+                OperationState.REFUSED,
+                second.awaitResult(submitWithRetry(second, recover(false))).state());
+        assertEquals(oldCluster, second.client().health().cluster().id());
+        assertTrue(listFiles(second.stateDirectory()).stream().noneMatch(name -> name.contains(oldCluster)));
+        new Etcdctl(first.endpoint()).removeMember(learner, TIMEOUT);
+
+        OperationView joinResult = second.awaitResult(submitWithRetry(second, recover(false)));
+        assertSucceeded(joinResult);
+        assertTrue(joinResult.message().contains("newer than what the rebuild took"), joinResult.message());
+        assertEquals(2, memberCount());
+    }
+
+    @Test
+    @Tag("long")
+    void rebuild_frozenPeersOrCorruptBackup_refusesWithoutStop() throws Exception {
+        Path backup = first.stateDirectory().resolve("backups").resolve(backUp());
+        long pid = first.etcd().orElseThrow().pid();
+        for (TestAgent agent : List.of(second, third)) {
+            Commands.run(List.of(
+                    "sh", "-c", "kill -STOP " + agent.etcd().orElseThrow().pid()));
+        }
+        assertRefusedBy(withOverrides(rebuild(clusterName()), "latest-data", "members-lost"), "no-quorum");
+
+        second.breakEtcd();
+        third.breakEtcd();
+        byte[] bytes = Files.readAllBytes(backup);
+        bytes[bytes.length - 1] ^= 1;
+        Files.write(backup, bytes);
+        assertRefusedBy(withOverrides(rebuild(clusterName(), backup.toString()), "latest-data"), "intact-data");
+
+        assertEquals(pid, first.etcd().orElseThrow().pid());
+    }
+
+    @Test
+    @Tag("long")
+    void rebuild_dataBehindWalOrHighWaterMark_isRefused() throws Exception {
+        Path databaseFile = first.dataDirectory().resolve("member/snap/db");
+        Path backup = first.stateDirectory().resolve("backups").resolve(backUp());
+        write(first, 5);
+        first.destroyEtcd();
+        write(second, 5);
+        awaitHighWaterMark(second);
+        second.breakEtcd();
+        third.breakEtcd();
+        assertRefusedBy(withOverrides(rebuild(clusterName()), "wal-applied"), "latest-data");
+
+        // As after a power failure, which loses the backend's last batch.
+        Files.copy(backup, databaseFile, StandardCopyOption.REPLACE_EXISTING);
+        FileTree initialFiles = FileTree.of(first.dataDirectory());
+        assertRefusedBy(withOverrides(rebuild(clusterName()), "latest-data"), "wal-applied");
+
+        assertEquals(initialFiles, FileTree.of(first.dataDirectory()));
+    }
+
+    @Test
+    @Tag("long")
+    void resume_etcdRanSinceCopy_abortsRebuild() throws Exception {
+        FaultInjectingAgent.restartAsProcess(first);
+        awaitHighWaterMark();
+        second.breakEtcd();
+        third.breakEtcd();
+        FaultPoints points = FaultPoints.of(first);
+        points.arm("move-aside.after");
+        String operationId = first.submit(withOverrides(rebuild(clusterName()), "latest-data"));
+        points.awaitReached();
+        first.kill();
+        points.disarm();
+
+        // Without its journal the agent starts etcd, as the rescue timer would.
+        Path checkpointFile = first.stateDirectory().resolve("operation.json");
+        Path savedCheckpoint = Files.move(checkpointFile, checkpointFile.resolveSibling("aside"));
+        first.start();
+        second.restoreEtcdBinary();
+        second.restart();
+        Await.until("the quorum is back", TIMEOUT, () -> readValue(first).equals("a value"));
+        new Etcdctl(first.endpoint()).run("put", "/kept", "acknowledged later");
+        first.terminate();
+        Files.move(savedCheckpoint, checkpointFile, StandardCopyOption.REPLACE_EXISTING);
+        first.start();
+
+        Await.until(
+                "the copy is gone",
+                TIMEOUT,
+                () -> listFiles(first.dataDirectory()).stream().noneMatch(name -> name.startsWith("restored")));
+        assertEquals(List.of("member"), listFiles(first.dataDirectory()));
+        assertEquals(OperationState.FAILED, first.awaitResult(operationId).state());
+        assertEquals("acknowledged later", readValue(first));
+        assertEquals(3, memberCount());
+        first.awaitReady();
+    }
+
+    /** An agent looks for the restore program beside the etcd that it finds when it starts. */
+    private Path createFailingEtcdWithTools() throws IOException {
+        Path directory = Files.createDirectory(first.stateDirectory().resolveSibling("tools"));
+        for (String tool : List.of("etcdctl", "etcdutl")) {
+            Files.createSymbolicLink(
+                    directory.resolve(tool), EtcdBinaries.etcd().resolveSibling(tool));
+        }
+        return Commands.writeScript(directory.resolve("etcd"), "exit 1");
+    }
+
+    private void assertRefusedBy(OperationRequest request, String... gates) throws AgentException {
+        OperationView result = first.awaitResult(submitWithRetry(first, request));
+        assertEquals(OperationState.REFUSED, result.state(), result.message());
+        assertEquals(
+                List.of(gates),
+                result.gates().stream().map(GateView::name).toList(),
+                result.gates().toString());
+    }
+
+    private static OperationRequest withOverrides(OperationRequest request, String... gates) {
+        return request.withReason("a test")
+                .withOverrides(Stream.concat(Stream.of("members-lost"), Stream.of(gates))
+                        .distinct()
+                        .toList());
+    }
+
+    private static void write(TestAgent agent, int count) {
+        for (int number = 0; number < count; number++) {
+            String key = "/written/" + agent.name() + "/" + number;
+            Await.until(
+                    "a write succeeds",
+                    TIMEOUT,
+                    () -> !new Etcdctl(agent.endpoint()).run("put", key, "x").isEmpty());
+        }
+    }
+
+    /** Makes a backup on the first node, and returns its name. */
+    private String backUp() throws AgentException {
+        first.client().startBackup(new BackupRequest(false));
+        BackupsView view = Await.until(
+                "the backup has ended",
+                TIMEOUT,
+                () -> first.client().backups(),
+                backups -> Objects.requireNonNull(backups.task()).state() != OperationState.RUNNING);
+        assertEquals(
+                OperationState.SUCCEEDED, Objects.requireNonNull(view.task()).state(), view.toString());
+        return view.backups().get(0).file();
+    }
+
+    private void awaitHighWaterMark() {
+        awaitHighWaterMark(first);
+    }
+
+    /** Waits until the first agent has recorded the index that this member has now. */
+    private void awaitHighWaterMark(TestAgent member) {
+        long index = extractNumber(
+                "\"raftIndex\":(\\d+)", new Etcdctl(member.endpoint()).run("endpoint", "status", "-w=json"));
+        Path file = first.stateDirectory().resolve("high-water.json");
+        Await.until(
+                "the mark is recorded",
+                TIMEOUT,
+                () -> extractNumber("(?s)\"cluster\".*?\"index\":\\s*(\\d+)", Files.readString(file)) >= index);
+    }
+
+    private static long extractNumber(String pattern, String text) {
+        return Long.parseLong(Pattern.compile(pattern)
+                .matcher(text)
+                .results()
+                .findFirst()
+                .orElseThrow()
+                .group(1));
+    }
+
+    private static void loseDisk(TestAgent agent) throws IOException {
+        agent.breakEtcd();
+        Files.move(agent.dataDirectory(), agent.dataDirectory().resolveSibling("lost"));
+    }
+
+    private static OperationRequest rebuild(String cluster) {
+        return rebuild(cluster, null);
+    }
+
+    private static OperationRequest rebuild(String cluster, @Nullable String backup) {
+        return OperationRequest.of(OperationKind.REBUILD)
+                .withReason("a test")
+                .withOverrides(List.of("members-lost"))
+                .withSettleSeconds(0.2)
+                .withCluster(cluster)
+                .withBackup(backup);
+    }
+
+    /** The name of the test's cluster, from ETCD_INITIAL_CLUSTER_TOKEN. */
+    private String clusterName() {
+        return "test-" + first.endpoint().getHost();
+    }
+
+    /**
+     * Submits a request, again if necessary: an agent that has just started may still be checking for unfinished work.
+     */
+    private static String submitWithRetry(TestAgent agent, OperationRequest request) {
+        return Await.until(
+                agent.name() + " takes the order",
+                TIMEOUT,
+                () -> agent.submit(request),
+                operationId -> !operationId.isEmpty());
+    }
+
+    private static OperationRequest recover(boolean dryRun) {
+        return OperationRequest.of(OperationKind.RECOVER)
+                .withReason("a test")
+                .withSettleSeconds(0.2)
+                .withDryRun(dryRun);
+    }
+
+    private static void assertDryRunKeepsClusterId(TestAgent agent) throws AgentException {
+        String cluster = agent.client().health().cluster().id();
+
+        OperationView result = agent.awaitResult(submitWithRetry(agent, recover(true)));
+
+        assertSucceeded(result);
+        assertFalse(result.gates().isEmpty(), "the gates are checked in the rebuilt cluster");
+        assertEquals(cluster, agent.client().health().cluster().id());
+    }
+
+    private static void assertSucceeded(OperationView result) {
+        assertEquals(OperationState.SUCCEEDED, result.state(), result.message());
+    }
+
+    private long memberCount() {
+        return new Etcdctl(first.endpoint()).run("member", "list").lines().count();
+    }
+
+    private static String readValue(TestAgent agent) {
+        return new Etcdctl(agent.endpoint()).values("/kept").strip();
+    }
+
+    private static List<String> listFiles(Path directory) throws IOException {
+        try (Stream<Path> files = Files.list(directory)) {
+            return files.map(file -> file.getFileName().toString()).sorted().toList();
+        }
+    }
+}

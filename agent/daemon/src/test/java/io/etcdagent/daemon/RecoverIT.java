@@ -1,0 +1,403 @@
+package io.etcdagent.daemon;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertNotEquals;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import io.etcdagent.daemon.testing.SharedClusterExtension;
+import io.etcdagent.protocol.OperationEvent;
+import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.OperationRequest;
+import io.etcdagent.protocol.OperationState;
+import io.etcdagent.protocol.OperationView;
+import io.etcdagent.protocol.Phase;
+import io.etcdagent.testkit.AgentProgram;
+import io.etcdagent.testkit.Await;
+import io.etcdagent.testkit.Commands;
+import io.etcdagent.testkit.EtcdBinaries;
+import io.etcdagent.testkit.Etcdctl;
+import io.etcdagent.testkit.FaultPoints;
+import io.etcdagent.testkit.FileTree;
+import io.etcdagent.testkit.TestAgent;
+import io.etcdagent.testkit.TestAgents;
+import io.etcdagent.testkit.Workload;
+import java.io.IOException;
+import java.net.URI;
+import java.nio.ByteBuffer;
+import java.nio.channels.FileChannel;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.nio.file.StandardOpenOption;
+import java.nio.file.attribute.PosixFilePermissions;
+import java.time.Duration;
+import java.util.List;
+import java.util.Set;
+import java.util.concurrent.TimeUnit;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.extension.ExtendWith;
+
+/** Tests how a lost member is replaced in a cluster of three with real agents. */
+@ExtendWith(SharedClusterExtension.class)
+@Timeout(value = 20, unit = TimeUnit.MINUTES)
+final class RecoverIT {
+
+    private static final Duration TIMEOUT = Duration.ofSeconds(90);
+    private static final OperationRequest RECOVER =
+            OperationRequest.of(OperationKind.RECOVER).withReason("a test").withSettleSeconds(0.2);
+
+    /** For a member that is down although its data is good. */
+    private static final OperationRequest FORCED_RECOVER = RECOVER.withOverrides(List.of("data-unusable"));
+
+    private static final AgentProgram FAULT_INJECTING = FaultInjectingAgent.PROGRAM;
+
+    private static final String MARKER_VALUE = "a value that every disk has";
+
+    private final TestAgents agents;
+    private final TestAgent target;
+    private final FaultPoints points;
+
+    RecoverIT(TestAgents agents) {
+        this.agents = agents;
+        this.target = agents.followers().get(0);
+        this.points = FaultPoints.of(target);
+    }
+
+    @AfterEach
+    void assertClusterConsistent() {
+        assertEquals(3, members().size());
+        assertEquals(1, hashes().size());
+    }
+
+    /** For instance because its disk is to be replaced. */
+    @Test
+    void recover_stoppedMemberUnderLoad_keepsOldData() throws Exception {
+        String oldMemberId = memberId();
+        target.runToSuccess(OperationKind.STOP);
+        assertDryRunChangesNothing();
+        List<URI> peerEndpoints = agents.all().stream()
+                .filter(agent -> agent != target)
+                .map(TestAgent::endpoint)
+                .toList();
+        try (Workload writers = Workload.start(peerEndpoints, 2)) {
+            List<OperationEvent> events = target.follow(submitWithRetry(FORCED_RECOVER));
+
+            OperationView result = events.get(events.size() - 1).operation();
+            assertEquals(OperationState.SUCCEEDED, result.state(), result.message());
+            assertEquals(
+                    List.of(
+                            Phase.QUEUE,
+                            Phase.CHECK,
+                            Phase.SNAPSHOT,
+                            Phase.RECORD,
+                            Phase.STOP,
+                            Phase.REMOVE,
+                            Phase.MOVE_ASIDE,
+                            Phase.ADD,
+                            Phase.START,
+                            Phase.CATCH_UP,
+                            Phase.PROMOTE,
+                            Phase.VERIFY,
+                            Phase.COMPARE,
+                            Phase.CLEANUP),
+                    events.stream()
+                            .map(event -> event.operation().phase())
+                            .distinct()
+                            .toList());
+            writers.awaitMore(5, TIMEOUT);
+            assertEquals(List.of(), writers.stopAndFindLostWrites());
+            Path oldData = movedDataDirectories().stream()
+                    .filter(path -> path.getFileName().toString().startsWith("member.removed-" + oldMemberId + "-"))
+                    .findFirst()
+                    .orElseThrow();
+            assertTrue(Files.exists(oldData.resolve("snap/db")));
+            assertTrue(result.message().contains("rm -r -- " + oldData), result.message());
+        }
+        assertNotEquals(oldMemberId, memberId());
+    }
+
+    private void assertDryRunChangesNothing() throws Exception {
+        List<String> members = members();
+        FileTree data = FileTree.of(target.dataDirectory());
+
+        List<OperationEvent> events = target.follow(submitWithRetry(FORCED_RECOVER.withDryRun(true)));
+
+        OperationView result = events.get(events.size() - 1).operation();
+        assertEquals(OperationState.SUCCEEDED, result.state(), result.message());
+        assertTrue(events.stream().anyMatch(event -> event.operation().phase() == Phase.ADD), events.toString());
+        assertEquals(members, members());
+        assertEquals(data, FileTree.of(target.dataDirectory()));
+    }
+
+    /**
+     * The agent is killed twice: at the point of no return, and before the data is moved. By then etcd must have its
+     * settings for the join, because without them an etcd without data would found its own cluster.
+     */
+    @Test
+    void recover_removedMemberAndAgentKilledTwice_resumes() throws Exception {
+        String oldMemberId = memberId();
+        int movedCount = movedDataDirectories().size();
+        points.arm("remove.after");
+        restartAs(FAULT_INJECTING);
+        removeMember(oldMemberId);
+        Await.until("etcd has exited", TIMEOUT, () -> target.etcd().isEmpty());
+        submitWithRetry(RECOVER);
+        points.awaitReached();
+        target.kill();
+        agents.revokeLocks();
+
+        points.arm("move-aside.after");
+        target.start(FAULT_INJECTING);
+        points.awaitReached();
+        assertTrue(Files.exists(target.dataDirectory().resolve("member")));
+        assertTrue(Files.size(target.stateDirectory().resolve("etcd.join")) > 0, "etcd is not told how to join");
+        target.kill();
+        points.disarm();
+        restartAndAwaitRecovery();
+
+        assertNotEquals(oldMemberId, memberId());
+        assertEquals(movedCount + 1, movedDataDirectories().size());
+    }
+
+    /** etcd accepts its settings, or a recovery would be refused, but exits whenever it is started on its data. */
+    private void breakEtcd() throws IOException {
+        Path program = Files.writeString(
+                target.dataDirectory().resolveSibling("failing-etcd"),
+                "#!/bin/sh\n[ $# = 0 ] && [ \"$ETCD_DATA_DIR\" = '%s' ] && exit 1\nexec '%s' \"$@\"\n"
+                        .formatted(target.dataDirectory(), EtcdBinaries.etcd()));
+        Files.setPosixFilePermissions(program, PosixFilePermissions.fromString("rwx------"));
+        target.replaceEtcdBinary(program);
+        target.destroyEtcd();
+    }
+
+    /** The agent, which has fault points, begins a recovery and is killed at this point. */
+    private void recoverAndKillAt(String point) {
+        points.arm(point);
+        submitWithRetry(FORCED_RECOVER);
+        points.awaitReached();
+        target.kill();
+        agents.revokeLocks();
+        points.disarm();
+    }
+
+    /** Restarts the agent, and waits until it has finished the recovery. */
+    private void restartAndAwaitRecovery() {
+        target.start();
+        target.awaitResponding();
+        agents.awaitIdle();
+    }
+
+    private void restartAs(AgentProgram program) {
+        target.terminate();
+        target.start(program);
+        target.awaitResponding();
+    }
+
+    /**
+     * Uses the same broken member again and again, which works because nothing is changed. In the end somebody starts
+     * it by hand.
+     */
+    @Test
+    @Tag("long")
+    void recover_agentKilledBeforeRemoval_changesNothing() throws Exception {
+        restartAs(FAULT_INJECTING);
+        breakEtcd();
+        List<String> members = members();
+        Set<String> data = FileTree.of(target.dataDirectory()).names();
+        int movedCount = movedDataDirectories().size();
+        for (String point : List.of("snapshot.after", "record.after", "remove.before")) {
+            recoverAndKillAt(point);
+            target.start(FAULT_INJECTING);
+            target.awaitResponding();
+            Await.until(
+                    "the record is gone after " + point,
+                    TIMEOUT,
+                    () -> new Etcdctl(agents.leader().endpoint()).keys("/etcd-agent/disruption"),
+                    List::isEmpty);
+
+            assertEquals(members, members(), point);
+            assertEquals(movedCount, movedDataDirectories().size(), point);
+            assertEquals(data, FileTree.of(target.dataDirectory()).names(), point);
+        }
+
+        recoverAndKillAt("remove.after");
+        target.restoreEtcdBinary();
+        startEtcdManually();
+        restartAndAwaitRecovery();
+
+        assertEquals(members, members());
+        assertEquals(movedCount, movedDataDirectories().size());
+        // An agent knows the log only of an etcd that an agent has started, and the next test needs it.
+        target.runToSuccess(OperationKind.RESTART);
+    }
+
+    /** Starts etcd with the agent's mark in its environment, so the agent will take it for its own. */
+    private void startEtcdManually() throws IOException {
+        Commands.run(List.of(
+                "sh",
+                "-c",
+                "setsid env -i $(cat $1.env) RUN_BY_ETCD_AGENT_IN=$2 $1 >> $1.log 2>&1 &",
+                "sh",
+                target.dataDirectory().resolveSibling("etcd").toString(),
+                target.stateDirectory().toRealPath().toString()));
+        Await.until("it reads through a quorum", TIMEOUT, () -> new Etcdctl(target.endpoint()).revision() > 0);
+    }
+
+    /**
+     * Each process of the agent continues where the previous one ended. In between, somebody removes the new member,
+     * too.
+     */
+    @Test
+    @Tag("long")
+    void recover_agentKilledAfterRemoval_resumesInEachPhase() throws Exception {
+        String oldMemberId = memberId();
+        int movedCount = movedDataDirectories().size();
+        restartAs(FAULT_INJECTING);
+        breakEtcd();
+        recoverAndKillAt("remove.after");
+        target.restoreEtcdBinary();
+        String removedId = "";
+        for (String point : List.of(
+                "move-aside.before",
+                "move-aside.after",
+                "add.before",
+                "add.after",
+                "start.before",
+                "etcd-start.after",
+                "catch-up.after",
+                "promote.after",
+                "verify.after",
+                "compare.after",
+                "cleanup.after")) {
+            points.arm(point);
+            target.start(FAULT_INJECTING);
+            points.awaitReached();
+            if (point.equals("verify.after")) {
+                removedId = memberId();
+                removeMember(removedId);
+            }
+            target.kill();
+        }
+        points.disarm();
+        restartAndAwaitRecovery();
+
+        assertFalse(List.of(oldMemberId, removedId).contains(memberId()));
+        assertEquals(movedCount + 2, movedDataDirectories().size(), "the data of both is kept");
+    }
+
+    @Test
+    @Tag("long")
+    void recover_dataMismatch_blocksRestartsUntilAcknowledged() throws Exception {
+        Etcdctl leader = new Etcdctl(agents.leader().endpoint());
+        leader.run("put", "/changed", MARKER_VALUE);
+        removeMember(memberId());
+        Await.until("its etcd has ended", TIMEOUT, () -> target.etcd().isEmpty());
+        points.arm("compare.after");
+        String operationId = submitWithRetry(RECOVER);
+        points.awaitReached();
+        Path databaseFile = target.dataDirectory().resolve("member/snap/db");
+        Await.until("its etcd has written the value to its disk", TIMEOUT, () -> countMarkers(databaseFile) > 0);
+        // While etcd writes, the value can move to another page between the search and the change.
+        Await.until("no copy on its disk is as it was", TIMEOUT, () -> {
+            corruptMarkers(databaseFile);
+            return countMarkers(databaseFile) == 0;
+        });
+        points.disarm();
+
+        Await.until(
+                "it says so",
+                TIMEOUT,
+                () -> target.client().operation(operationId).message(),
+                message ->
+                        message.contains("have the hash") && message.contains("etcd-agentctl cancel " + operationId));
+        assertNotEquals(null, agents.leader().client().lock().disruption());
+
+        target.client().cancelOperation(operationId);
+        OperationView result = target.awaitResult(operationId);
+
+        assertEquals(OperationState.FAILED, result.state());
+        assertTrue(result.message().contains("differs from that of the others"), result.message());
+        agents.awaitIdle();
+        // Only an old revision differs, and compaction removes that on every member.
+        leader.run("put", "/changed", "anew");
+        leader.run("compact", String.valueOf(leader.revision()));
+        Await.until("all have the same again", TIMEOUT, () -> hashes().size() == 1);
+    }
+
+    private static int countMarkers(Path databaseFile) throws IOException {
+        String bytes = Files.readString(databaseFile, StandardCharsets.ISO_8859_1);
+        return (bytes.length() - bytes.replace(MARKER_VALUE, "").length()) / MARKER_VALUE.length();
+    }
+
+    /** The pages of a backend file have no checksums, and etcd reads them by a map of the file. */
+    private static void corruptMarkers(Path databaseFile) throws IOException {
+        String bytes = Files.readString(databaseFile, StandardCharsets.ISO_8859_1);
+        try (FileChannel file = FileChannel.open(databaseFile, StandardOpenOption.WRITE)) {
+            for (int offset = bytes.indexOf(MARKER_VALUE);
+                    offset >= 0;
+                    offset = bytes.indexOf(MARKER_VALUE, offset + 1)) {
+                file.write(ByteBuffer.wrap("Another".getBytes(StandardCharsets.US_ASCII)), offset);
+            }
+        }
+    }
+
+    /**
+     * Submits a recovery, again if necessary: an agent that has just started may still be checking for unfinished work.
+     */
+    private String submitWithRetry(OperationRequest request) {
+        return Await.until(
+                target.name() + " takes the order",
+                TIMEOUT,
+                () -> target.submit(request),
+                operationId -> !operationId.isEmpty());
+    }
+
+    private void removeMember(String id) {
+        new Etcdctl(agents.leader().endpoint()).removeMember(id, TIMEOUT);
+    }
+
+    /** The old data that recoveries of the member have moved aside. */
+    private List<Path> movedDataDirectories() throws IOException {
+        try (Stream<Path> files = Files.list(target.dataDirectory())) {
+            return files.filter(file -> file.getFileName().toString().startsWith("member.removed-"))
+                    .toList();
+        }
+    }
+
+    /** The member list of a live member. */
+    private List<String> members() {
+        return new Etcdctl(agents.leader().endpoint())
+                .run("member", "list")
+                .lines()
+                .sorted()
+                .toList();
+    }
+
+    private Set<String> hashes() {
+        String revision = String.valueOf(new Etcdctl(agents.leader().endpoint()).revision());
+        return agents.all().stream()
+                // A member that is slightly behind the leader refuses a revision that it does not have yet.
+                .map(agent -> Await.until(
+                                agent.name() + " has come to revision " + revision,
+                                TIMEOUT,
+                                () -> new Etcdctl(agent.endpoint())
+                                        .run("endpoint", "hashkv", "--rev=" + revision, "--write-out=json"),
+                                output -> !output.isEmpty())
+                        .replaceAll(".*\"hash\":(\\d+).*", "$1"))
+                .collect(Collectors.toSet());
+    }
+
+    private String memberId() {
+        return members().stream()
+                .filter(line -> line.contains(" " + target.name() + ","))
+                .map(line -> line.substring(0, line.indexOf(',')))
+                .findFirst()
+                .orElseThrow();
+    }
+}

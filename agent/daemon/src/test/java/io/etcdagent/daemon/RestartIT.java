@@ -1,0 +1,111 @@
+package io.etcdagent.daemon;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertNotEquals;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import io.etcdagent.daemon.testing.SharedClusterExtension;
+import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.OperationEvent;
+import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.OperationState;
+import io.etcdagent.protocol.OperationView;
+import io.etcdagent.protocol.Phase;
+import io.etcdagent.protocol.RolloutKind;
+import io.etcdagent.protocol.RolloutRequest;
+import io.etcdagent.protocol.RolloutView;
+import io.etcdagent.protocol.client.AgentProblemException;
+import io.etcdagent.testkit.FaultPoints;
+import io.etcdagent.testkit.OutageObserver;
+import io.etcdagent.testkit.TestAgent;
+import io.etcdagent.testkit.TestAgents;
+import java.util.List;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.ExtendWith;
+import org.junit.jupiter.api.function.Executable;
+
+/** Tests how a member is restarted, and when a restart is refused. */
+@ExtendWith(SharedClusterExtension.class)
+final class RestartIT {
+
+    @Test
+    void restart_leader_movesLeaderAndRunsAllPhases(TestAgents agents) throws Exception {
+        TestAgent leader = agents.leader();
+        long oldPid = leader.etcd().orElseThrow().pid();
+        FaultPoints points = FaultPoints.of(leader);
+        points.arm("etcd-stop.before");
+        String id = leader.submit(OperationKind.RESTART);
+        points.awaitReached();
+        assertFalse(leader.isLeader());
+        assertNotEquals(leader, agents.leader());
+        points.disarm();
+
+        List<OperationEvent> events = leader.follow(id);
+
+        OperationView result = events.get(events.size() - 1).operation();
+        assertEquals(OperationState.SUCCEEDED, result.state(), result.message());
+        assertNotEquals(oldPid, leader.etcd().orElseThrow().pid());
+        assertEquals(
+                List.of(
+                        Phase.QUEUE,
+                        Phase.CHECK,
+                        Phase.MOVE_LEADER,
+                        Phase.RECORD,
+                        Phase.ARM_TIMER,
+                        Phase.STOP,
+                        Phase.START,
+                        Phase.VERIFY,
+                        Phase.CLEANUP),
+                events.stream()
+                        .map(event -> event.operation().phase())
+                        .distinct()
+                        .toList());
+    }
+
+    /** The gates were open, and the agent is about to stop etcd. */
+    @Test
+    void restart_peerFailsBeforeRecheck_refusesAllOperations(TestAgents agents, OutageObserver observer)
+            throws Exception {
+        TestAgent agent = agents.followers().get(0);
+        TestAgent peer = agents.followers().get(1);
+        FaultPoints points = FaultPoints.of(agent);
+        points.arm("stop.after");
+        String id = agent.submit(OperationKind.RESTART);
+        points.awaitReached();
+        peer.killEtcd(observer);
+        points.disarm();
+
+        OperationView result = agent.awaitResult(id);
+
+        assertEquals(OperationState.REFUSED, result.state(), result.message());
+        assertTrue(result.message().contains("others-healthy"), result.message());
+        double initialRefusals = refusalCount(agent);
+        for (OperationKind kind : List.of(OperationKind.RESTART, OperationKind.STOP, OperationKind.DEFRAGMENT)) {
+            assertRefusalNames(peer, () -> agent.submit(kind));
+        }
+        assertRefusalNames(
+                peer,
+                () -> agent.startRollout(RolloutRequest.of(RolloutKind.RESTART).withReason("a test")));
+        assertEquals(initialRefusals + 4, refusalCount(agent));
+        RolloutView plan = agent.startRollout(RolloutRequest.defaults().withDryRun(true));
+        assertTrue(plan.message().contains("blocked by others-healthy"), plan.message());
+        assertEquals(List.of(), observer.stoppedMembers());
+        peer.runToSuccess(OperationKind.START);
+    }
+
+    private static double refusalCount(TestAgent agent) {
+        return agent.metrics().value("etcd_agent_gate_refusals_total", "gate", "others-healthy");
+    }
+
+    private static void assertRefusalNames(TestAgent peer, Executable request) {
+        AgentProblemException refusal = assertThrows(AgentProblemException.class, request);
+        assertTrue(
+                refusal.gates().stream().map(GateView::name).anyMatch("others-healthy"::equals),
+                refusal.gates().toString());
+        assertTrue(
+                refusal.problem().detail().contains(peer.name()),
+                refusal.problem().detail());
+    }
+}

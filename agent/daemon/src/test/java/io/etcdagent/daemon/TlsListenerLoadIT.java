@@ -1,0 +1,150 @@
+package io.etcdagent.daemon;
+
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import io.etcdagent.daemon.http.TlsClient;
+import io.etcdagent.testkit.AgentsSetup;
+import io.etcdagent.testkit.Await;
+import io.etcdagent.testkit.TestAgent;
+import io.etcdagent.testkit.TestAgents;
+import io.etcdagent.testkit.TestCertificates;
+import java.io.Closeable;
+import java.io.IOException;
+import java.net.InetSocketAddress;
+import java.net.Socket;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.concurrent.Callable;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
+import java.util.concurrent.Future;
+import java.util.concurrent.atomic.AtomicBoolean;
+import javax.net.ssl.SSLContext;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+
+/** Tests the agent with the heap size of a release and with many clients over TLS. */
+@Tag("long")
+class TlsListenerLoadIT {
+
+    private static final Duration TIMEOUT = Duration.ofSeconds(60);
+
+    /** More than the agent accepts, so that each new connection takes the place of an idle one. */
+    private static final int IDLE_CONNECTIONS = 240;
+
+    private static final int BUSY_CONNECTIONS = 60;
+    private static final int REQUESTS_PER_CONNECTION = 5;
+    private static final int CLIENT_COUNT = 10;
+
+    /** The heap that the launchers allow, everything else that a Java process needs, and what this class path adds. */
+    private static final long MAX_RESIDENT_KIB = 180 * 1024;
+
+    @Test
+    void listener_overloaded_controlSocketStaysResponsive(@TempDir Path directory) throws Exception {
+        TestCertificates authority = TestCertificates.create(directory);
+        AgentsSetup setup = AgentsSetup.of(1)
+                .withRemoteAccess(authority)
+                .withProgram(
+                        LimitedHeapAgent.withHeap(48, Map.of("ETCD_AGENT_REMOTE_OBSERVE", "uri:urn:example:observer")));
+        ExecutorService executor = Executors.newCachedThreadPool();
+        try (TestAgents agents = TestAgents.start(setup)) {
+            TestAgent agent = agents.get(0);
+            Await.until(
+                    "the listener's certificates are watched",
+                    TIMEOUT,
+                    () -> agent.client().health().checks().toString(),
+                    checks -> checks.contains("Next of 2 certificates: " + directory));
+            InetSocketAddress address =
+                    new InetSocketAddress(agents.remoteAddress(agent).split(":", 2)[0], AgentsSetup.REMOTE_PORT);
+            List<SSLContext> clients = new ArrayList<>();
+            for (int i = 0; i < CLIENT_COUNT; i++) {
+                clients.add(TlsClient.context(
+                        Optional.of(authority.issue("client" + i, List.of("URI:urn:example:observer"))),
+                        authority.ca()));
+            }
+
+            AtomicBoolean done = new AtomicBoolean();
+            Future<Duration> maxLatency = executor.submit(() -> measureMaxSocketLatency(agent, done));
+            List<Closeable> idleConnections = new ArrayList<>();
+            try {
+                for (int i = 0; i < IDLE_CONNECTIONS; i++) {
+                    // Every fourth client never sends anything. With more of them, all others would wait for ten
+                    // seconds.
+                    idleConnections.add(
+                            i % 4 == 0
+                                    ? new Socket(address.getAddress(), address.getPort())
+                                    : connectAndRequest(address, clients.get(i % CLIENT_COUNT)));
+                }
+                List<Callable<Boolean>> requestTasks = new ArrayList<>();
+                for (int i = 0; i < BUSY_CONNECTIONS; i++) {
+                    SSLContext client = clients.get(i % CLIENT_COUNT);
+                    requestTasks.add(() -> sendRequests(address, client));
+                }
+                for (Future<Boolean> result : executor.invokeAll(requestTasks)) {
+                    assertTrue(result.get());
+                }
+            } finally {
+                done.set(true);
+                for (Closeable connection : idleConnections) {
+                    connection.close();
+                }
+            }
+
+            Duration latency = maxLatency.get();
+            assertTrue(latency.compareTo(Duration.ofSeconds(45)) < 0, "the socket answered after " + latency);
+            long residentKib = LimitedHeapAgent.memoryKib(agent, "VmHWM");
+            assertTrue(residentKib < MAX_RESIDENT_KIB, residentKib + " KiB were resident");
+            assertFalse(agent.log().contains("Exception"), agent.log());
+        } finally {
+            executor.shutdownNow();
+        }
+    }
+
+    private static Duration measureMaxSocketLatency(TestAgent agent, AtomicBoolean done) throws Exception {
+        Duration maxLatency = Duration.ZERO;
+        while (!done.get()) {
+            long startNanos = System.nanoTime();
+            agent.client().health();
+            Duration latency = Duration.ofNanos(System.nanoTime() - startNanos);
+            maxLatency = latency.compareTo(maxLatency) > 0 ? latency : maxLatency;
+        }
+        return maxLatency;
+    }
+
+    /** Connects a client, and waits for one answer. */
+    private static TlsClient connectAndRequest(InetSocketAddress address, SSLContext sslContext) throws IOException {
+        TlsClient client = TlsClient.connect(address, sslContext);
+        try {
+            requestHealth(client);
+            return client;
+        } catch (IOException e) {
+            client.close();
+            throw e;
+        }
+    }
+
+    /** Requests the agent's health, and then something that marks the end of that answer. */
+    private static void requestHealth(TlsClient client) throws IOException {
+        String responses = client.send(TlsClient.get("/v1/health") + TlsClient.get("/livez"))
+                .readUntil("ok\n");
+        assertTrue(responses.startsWith("HTTP/1.1 200 "), responses);
+    }
+
+    /** Sends requests on one connection for as long as the agent keeps it open. */
+    private static boolean sendRequests(InetSocketAddress address, SSLContext sslContext) throws IOException {
+        // While there are too many handshakes, a slow client can lose its place. It connects again, as controllers do.
+        try (TlsClient client = Await.until(
+                "there is a place", TIMEOUT, () -> connectAndRequest(address, sslContext), ignored -> true)) {
+            for (int sent = 1; sent < REQUESTS_PER_CONNECTION; sent++) {
+                requestHealth(client);
+            }
+            return true;
+        }
+    }
+}

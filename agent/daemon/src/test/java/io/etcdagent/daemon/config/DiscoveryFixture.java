@@ -1,0 +1,38 @@
+package io.etcdagent.daemon.config;
+
+import io.etcdagent.daemon.discovery.EtcdDiscovery;
+import io.etcdagent.daemon.discovery.EtcdSettings;
+import io.etcdagent.daemon.discovery.LocalMember;
+import io.etcdagent.daemon.discovery.SourcedValue;
+import java.net.URI;
+import java.nio.file.Path;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+
+/** The result of a discovery that found a running member and no problems. */
+final class DiscoveryFixture {
+
+    private DiscoveryFixture() {}
+
+    /** @param certificate the client certificate; its key is in the same directory */
+    static EtcdDiscovery.DiscoveryResult runningMember(
+            String endpoint, Optional<String> ca, Optional<String> certificate) {
+        EtcdSettings settings = EtcdSettings.of(
+                Map.of("name", "node1", "listen-client-urls", endpoint, "advertise-client-urls", endpoint),
+                "in /etc/default/etcd",
+                Path.of("/"));
+        LocalMember member = new LocalMember(
+                settings,
+                Optional.of(sourced(URI.create(endpoint))),
+                ca.map(file -> sourced(Path.of(file))),
+                certificate.map(file -> sourced(Path.of(file))),
+                certificate.map(file -> sourced(Path.of(file + ".key"))),
+                Optional.empty());
+        return new EtcdDiscovery.DiscoveryResult(Optional.of(member), Optional.of("etcd"), true, List.of());
+    }
+
+    private static <T> SourcedValue<T> sourced(T value) {
+        return new SourcedValue<>(value, "ETCD_X in /etc/default/etcd");
+    }
+}

@@ -1,0 +1,246 @@
+package io.etcdagent.daemon.simulation;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import io.etcdagent.daemon.backup.BackupFiles;
+import io.etcdagent.daemon.cluster.MemberCache;
+import io.etcdagent.daemon.etcd.EtcdConnection;
+import io.etcdagent.daemon.etcd.MemberId;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Optional;
+import org.junit.jupiter.api.Test;
+
+/**
+ * Three agents make the backups of their cluster, while the agent whose turn it is dies, clocks jump, disks are full
+ * and the leader changes. In each interval there must be exactly one backup.
+ */
+class BackupSimulationTest {
+
+    private static final List<String> HOSTS = List.of("host1", "host2", "host3");
+    private static final Duration INTERVAL = Duration.ofMinutes(3);
+
+    /** Until the lease of a dead agent has expired, and each other agent has waited for those before it. */
+    private static final Duration TAKEOVER_TIMEOUT = Duration.ofMinutes(2);
+
+    /** The disk of a host, and its agent. Its fields outlive its agents. */
+    private static final class Host extends BackupFiles {
+        private final Cluster cluster;
+        private final String name;
+        private final SimulatedUnit unit;
+        private final SimulatedRebootHook hooks;
+        private final SimulatedDisk disk;
+        private final MemberCache memberCache;
+        private SimulatedTime process;
+        private boolean diskFull;
+        private boolean backingUp;
+
+        private Host(Cluster cluster, String name) {
+            super(Path.of("/backups"), name, new Retention(1, INTERVAL), cluster.scheduler.newProcess("disk"));
+            this.cluster = cluster;
+            this.name = name;
+            this.unit = new SimulatedUnit(cluster.scheduler, cluster.etcd, name);
+            this.hooks = new SimulatedRebootHook(cluster.scheduler, unit::isStopped, () -> {});
+            this.disk = new SimulatedDisk(cluster.scheduler);
+            this.memberCache = SimulatedAgent.memberCache(cluster.scheduler);
+            this.process = startAgent(Duration.ZERO);
+        }
+
+        private SimulatedTime startAgent(Duration delay) {
+            SimulatedTime agentProcess = cluster.scheduler.newProcess(name);
+            agentProcess.start("main", () -> {
+                cluster.scheduler.sleep(delay, "is not there yet");
+                SimulatedAgent agent = new SimulatedAgent(
+                        agentProcess,
+                        name,
+                        cluster.etcd.endpoint(name),
+                        cluster.etcd,
+                        unit,
+                        hooks,
+                        hooks::bootId,
+                        disk,
+                        memberCache);
+                agent.start();
+                agent.backups(INTERVAL, this).start();
+            });
+            return agentProcess;
+        }
+
+        private void crash() {
+            SimulatedTime oldProcess = process;
+            process = startAgent(cluster.scheduler.randomDuration(Duration.ofSeconds(1), INTERVAL));
+            backingUp = false;
+            oldProcess.crash();
+        }
+
+        @Override
+        public Optional<String> blocker(long bytes) {
+            return diskFull ? Optional.of("the disk is full") : Optional.empty();
+        }
+
+        @Override
+        public void deleteTempFiles() {}
+
+        @Override
+        public List<Backup> list() {
+            return List.of();
+        }
+
+        @Override
+        public Backup create(EtcdConnection member, MemberId expected, boolean deletes) {
+            assertTrue(!diskFull && deletes);
+            long startNanos = cluster.scheduler.nanos();
+            backingUp = true;
+            cluster.scheduler.sleep(
+                    cluster.scheduler.randomDuration(Duration.ofSeconds(2), Duration.ofSeconds(40)), "makes a backup");
+            backingUp = false;
+            cluster.completed.add(new CompletedBackup(name, startNanos));
+            return new Backup(Path.of("/backups/one"), process.now(), 1, 1, false);
+        }
+    }
+
+    private record CompletedBackup(String host, long startNanos) {}
+
+    private static final class Cluster {
+        private final Scheduler scheduler;
+        private final SimulatedEtcd etcd;
+        private final List<Host> hosts = new ArrayList<>();
+        private final List<CompletedBackup> completed = new ArrayList<>();
+
+        private Cluster(Scheduler scheduler) {
+            this.scheduler = scheduler;
+            this.etcd = new SimulatedEtcd(scheduler, HOSTS);
+            HOSTS.forEach(name -> hosts.add(new Host(this, name)));
+            scheduler.addInvariant(
+                    "one backup at a time",
+                    () -> hosts.stream().filter(host -> host.backingUp).count() <= 1);
+        }
+
+        private Optional<Host> activeHost() {
+            return hosts.stream().filter(host -> host.backingUp).findFirst();
+        }
+
+        private void awaitBackupStarted() {
+            assertTrue(
+                    scheduler.waitUntil(
+                            () -> activeHost().isPresent(),
+                            INTERVAL.plus(TAKEOVER_TIMEOUT),
+                            "waits for the next backup"),
+                    "nobody makes a backup");
+        }
+
+        private void awaitBackupCount(int count) {
+            assertTrue(
+                    scheduler.waitUntil(() -> completed.size() >= count, TAKEOVER_TIMEOUT, "waits for the backup"),
+                    "nobody takes over");
+        }
+
+        private Host randomHost() {
+            return hosts.get(scheduler.random().nextInt(hosts.size()));
+        }
+    }
+
+    private interface Fault {
+        void inject(Cluster cluster);
+    }
+
+    private static void assertOneBackupPerInterval(Fault fault) {
+        Scheduler.runMany(10, scheduler -> {
+            Cluster cluster = new Cluster(scheduler);
+            for (int count = 1; count <= 4; count++) {
+                cluster.awaitBackupStarted();
+                fault.inject(cluster);
+                cluster.awaitBackupCount(count);
+                assertEquals(count, cluster.completed.size());
+                if (count > 1) {
+                    Duration gap =
+                            Duration.ofNanos(cluster.completed.get(count - 1).startNanos()
+                                    - cluster.completed.get(count - 2).startNanos());
+                    assertTrue(gap.compareTo(INTERVAL.minusSeconds(2)) > 0, () -> "too soon, after " + gap);
+                    assertTrue(gap.compareTo(INTERVAL.plus(TAKEOVER_TIMEOUT)) < 0, () -> "too late, after " + gap);
+                }
+            }
+        });
+    }
+
+    @Test
+    void backup_agentCrashes_isTakenOver() {
+        assertOneBackupPerInterval(cluster -> {
+            if (cluster.scheduler.random().nextBoolean()) {
+                cluster.activeHost().orElseThrow().crash();
+            }
+        });
+    }
+
+    @Test
+    void backup_wallClockJumps_keepsSchedule() {
+        assertOneBackupPerInterval(cluster -> cluster.randomHost()
+                .process
+                .stepClock(Duration.ofHours(cluster.scheduler.random().nextInt(20_000) - 10_000)));
+    }
+
+    @Test
+    void backup_fullDisk_isLeftToOtherHosts() {
+        assertOneBackupPerInterval(cluster -> {
+            Host activeHost = cluster.activeHost().orElseThrow();
+            cluster.hosts.forEach(host -> host.diskFull =
+                    host != activeHost && cluster.scheduler.random().nextBoolean());
+            if (cluster.scheduler.random().nextBoolean()) {
+                cluster.etcd.changeLeader();
+            }
+        });
+    }
+
+    @Test
+    void backup_diskSpaceFreed_resumes() {
+        Scheduler.runMany(10, scheduler -> {
+            Cluster cluster = new Cluster(scheduler);
+            cluster.awaitBackupStarted();
+            cluster.awaitBackupCount(1);
+            cluster.hosts.forEach(host -> host.diskFull = true);
+            scheduler.sleep(INTERVAL.multipliedBy(2), "has no room");
+            assertEquals(1, cluster.completed.size());
+
+            cluster.randomHost().diskFull = false;
+            cluster.awaitBackupCount(2);
+        });
+    }
+
+    /** Otherwise one lost disk could take all backups of the followers with it. */
+    @Test
+    void backup_alternatesBetweenFollowers() {
+        Scheduler.runMany(10, scheduler -> {
+            Cluster cluster = new Cluster(scheduler);
+            for (int count = 1; count <= 4; count++) {
+                cluster.awaitBackupStarted();
+                cluster.awaitBackupCount(count);
+            }
+            String leader = cluster.etcd.leader().orElseThrow();
+            List<String> backupHosts =
+                    cluster.completed.stream().map(CompletedBackup::host).toList();
+            assertTrue(!backupHosts.contains(leader), backupHosts + " with leader " + leader);
+            assertEquals(backupHosts.get(0), backupHosts.get(2));
+            assertEquals(backupHosts.get(1), backupHosts.get(3));
+            assertEquals(2, backupHosts.stream().distinct().count());
+        });
+    }
+
+    @Test
+    void backup_noQuorum_waitsUntilQuorumReturns() {
+        Scheduler.runMany(10, scheduler -> {
+            Cluster cluster = new Cluster(scheduler);
+            cluster.awaitBackupStarted();
+            cluster.awaitBackupCount(1);
+            cluster.etcd.stop("host1");
+            cluster.etcd.stop("host2");
+            scheduler.sleep(INTERVAL.multipliedBy(3), "has no quorum");
+            assertEquals(1, cluster.completed.size());
+
+            HOSTS.forEach(cluster.etcd::start);
+            cluster.awaitBackupCount(2);
+        });
+    }
+}

@@ -1,0 +1,410 @@
+package io.etcdagent.daemon.testing;
+
+import io.etcdagent.daemon.cluster.ClusterView;
+import io.etcdagent.daemon.cluster.ClusterView.ClusterMismatch;
+import io.etcdagent.daemon.cluster.ClusterView.DataLoss;
+import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
+import io.etcdagent.daemon.cluster.HealthObservation;
+import io.etcdagent.daemon.cluster.Liveness;
+import io.etcdagent.daemon.etcd.Alarm;
+import io.etcdagent.daemon.etcd.ClusterId;
+import io.etcdagent.daemon.etcd.Member;
+import io.etcdagent.daemon.etcd.MemberId;
+import io.etcdagent.daemon.etcd.MemberList;
+import io.etcdagent.daemon.etcd.MemberStatus;
+import io.etcdagent.daemon.etcd.TlsFailure;
+import io.etcdagent.daemon.gates.ConfiguredMember;
+import io.etcdagent.daemon.gates.RecoverGates;
+import io.etcdagent.daemon.gates.RecoverGates.DataState;
+import io.etcdagent.daemon.gates.RecoverGates.FailureCause;
+import io.etcdagent.daemon.gates.StopGates;
+import io.etcdagent.daemon.gates.StopGates.LockState;
+import io.etcdagent.daemon.gates.StopGates.RecordState;
+import io.etcdagent.daemon.unit.ManualCommands;
+import io.etcdagent.daemon.unit.UnitState;
+import java.net.URI;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.ArrayList;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Optional;
+import java.util.function.Consumer;
+
+/**
+ * A cluster of m1, m2, ... as seen from m1, in which every gate is open. Its methods change one fact at a time. Ids
+ * have their top bit set, like half of all real ones.
+ */
+public final class ClusterFixture {
+
+    public static final ClusterId CLUSTER_ID = new ClusterId(0xcdf8181182ce1aL);
+    public static final long COMMIT_INDEX = 50_000;
+    public static final ManualCommands MANUAL_COMMANDS = ManualCommands.systemd("etcd-main.service");
+
+    /** A member on the list, and what it answers. */
+    private static final class MemberState {
+
+        private final Member member;
+        private ClusterId cluster = CLUSTER_ID;
+        private MemberId reportedId;
+        private String version = "3.4.23";
+        private MemberId leader;
+        private boolean learner;
+        private long committed = COMMIT_INDEX;
+        private long applied = COMMIT_INDEX;
+        private long dbSize = 20480;
+        private long dbSizeInUse = 20480;
+        private List<String> errors = List.of();
+        private boolean unreachable;
+        private Liveness liveness = Liveness.DEAD;
+        private Optional<TlsFailure> tlsFailure = Optional.empty();
+        private boolean readFails;
+        private boolean probed = true;
+
+        private MemberState(Member member, MemberId leader) {
+            this.member = member;
+            this.leader = leader;
+            this.reportedId = member.id();
+            this.learner = member.learner();
+        }
+
+        private MemberObservation toObservation() {
+            if (!member.isStarted()) {
+                return new MemberObservation(
+                        member, Optional.empty(), Optional.empty(), Optional.empty(), Optional.empty());
+            }
+            MemberStatus status = new MemberStatus(
+                    cluster, reportedId, version, leader, learner, 7, committed, applied, dbSize, dbSizeInUse, errors);
+            return new MemberObservation(
+                    member,
+                    Optional.of(member.clientUrls().get(0)),
+                    Optional.of(status).filter(ignored -> !unreachable),
+                    Optional.of("timed out").filter(ignored -> readFails && !unreachable),
+                    Optional.of("refused").filter(ignored -> unreachable),
+                    unreachable ? liveness : Liveness.ALIVE,
+                    tlsFailure.filter(ignored -> unreachable));
+        }
+    }
+
+    private final MemberId leader;
+    private final Map<MemberId, MemberState> members = new LinkedHashMap<>();
+    private final Map<MemberId, String> rolledBack = new LinkedHashMap<>();
+    private final List<Alarm> alarms = new ArrayList<>();
+    private Optional<String> alarmsFailure = Optional.empty();
+    private Optional<String> lostWrites = Optional.empty();
+    private Optional<MemberId> local = Optional.of(id(1));
+    private boolean hasMemberList = true;
+    private Duration listAge = Duration.ZERO;
+    private Optional<ClusterMismatch> clusterMismatch = Optional.empty();
+    private Optional<UnitState> unit = Optional.of(unit(UnitState.ActiveState.ACTIVE, Optional.of("run-2")));
+    private LockState lock = new LockState.Held(Duration.ofSeconds(20), Duration.ofSeconds(10));
+    private RecordState record = new RecordState.None();
+    private Optional<ConfiguredMember> configured = Optional.of(configured("m1", Optional.of(id(1)), peerUrl(1)));
+    private Optional<MemberId> expectedMember = Optional.of(id(1));
+    private boolean allowOutage;
+    private Duration settle = Duration.ZERO;
+    private long observedAt;
+    private Optional<String> joinBlocker = Optional.empty();
+    private DataState data = new DataState.Movable("/data to /data.removed", 10L << 30, 1L << 30, 9L << 30, 2L << 30);
+    private FailureCause cause = new FailureCause.RepairedByRecovery("rolled-back", "The disk went back in time.");
+
+    private ClusterFixture(int size, MemberId leader) {
+        this.leader = leader;
+        for (int number = 1; number <= size; number++) {
+            add(member(number, "m" + number, false));
+        }
+    }
+
+    private ClusterFixture add(Member member) {
+        members.put(member.id(), new MemberState(member, leader));
+        return this;
+    }
+
+    /** Changes what a member answers. */
+    private ClusterFixture updateMember(int number, Consumer<MemberState> change) {
+        change.accept(Objects.requireNonNull(members.get(id(number)), () -> "m" + number));
+        return this;
+    }
+
+    /** All members are healthy, and m1 is the leader. */
+    public static ClusterFixture of(int size) {
+        return withLeader(size, 1);
+    }
+
+    /** The cluster has lost m1 for good, m2 is the leader, and every gate before the recovery of m1 is open. */
+    public static ClusterFixture withFailedLocalMember(int size) {
+        return withLeader(size, 2)
+                .unreachable(1)
+                .unit(Optional.of(unit(UnitState.ActiveState.FAILED, Optional.of("run-2"))));
+    }
+
+    /** All members are healthy, and the given one is the leader. */
+    public static ClusterFixture withLeader(int size, int leader) {
+        return new ClusterFixture(size, id(leader));
+    }
+
+    public static MemberId id(int number) {
+        return Observations.id(number);
+    }
+
+    public static Member member(int number, String name, boolean learner) {
+        return new Member(id(number), name, List.of(peerUrl(number)), List.of(Observations.endpoint(number)), learner);
+    }
+
+    public static URI peerUrl(int number) {
+        return URI.create("http://127.0.0." + number + ":2380");
+    }
+
+    public static ConfiguredMember configured(String name, Optional<MemberId> lastKnownId, URI... peerUrls) {
+        return new ConfiguredMember(name, List.of(peerUrls), lastKnownId);
+    }
+
+    public static UnitState unit(UnitState.ActiveState state, Optional<String> invocation) {
+        return new UnitState(state, "running", invocation, Optional.empty(), 42, "success", 0, 0);
+    }
+
+    // ---- what the members answer ----
+
+    /** The member is dead: its host refuses connections. */
+    public ClusterFixture unreachable(int number) {
+        return unreachable(number, Liveness.DEAD);
+    }
+
+    /** The member returns no status. */
+    public ClusterFixture unreachable(int number, Liveness liveness) {
+        return updateMember(number, member -> {
+            member.unreachable = true;
+            member.liveness = liveness;
+        });
+    }
+
+    /** The member is alive, but the TLS handshake with it fails. */
+    public ClusterFixture tlsFails(int number, TlsFailure reason) {
+        return unreachable(number, Liveness.ALIVE)
+                .updateMember(number, member -> member.tlsFailure = Optional.of(reason));
+    }
+
+    /** The member answers, and is healthy. */
+    public ClusterFixture reachable(int number) {
+        return updateMember(number, member -> member.unreachable = false);
+    }
+
+    public ClusterFixture readFails(int number) {
+        return updateMember(number, member -> member.readFails = true);
+    }
+
+    public ClusterFixture notProbed(int number) {
+        return updateMember(number, member -> member.probed = false);
+    }
+
+    public ClusterFixture reportsLearner(int number) {
+        return updateMember(number, member -> member.learner = true);
+    }
+
+    public ClusterFixture inCluster(int number, ClusterId cluster) {
+        return updateMember(number, member -> member.cluster = cluster);
+    }
+
+    public ClusterFixture reportsMemberId(int number, MemberId memberId) {
+        return updateMember(number, member -> member.reportedId = memberId);
+    }
+
+    public ClusterFixture version(int number, String version) {
+        return updateMember(number, member -> member.version = version);
+    }
+
+    public ClusterFixture reportsError(int number, String error) {
+        return updateMember(number, member -> member.errors = List.of(error));
+    }
+
+    public ClusterFixture reportsLeader(int number, MemberId leader) {
+        return updateMember(number, member -> member.leader = leader);
+    }
+
+    public ClusterFixture applied(int number, long applied) {
+        return updateMember(number, member -> member.applied = applied);
+    }
+
+    /** The size of the member's backend in bytes, and how much of it is in use. */
+    public ClusterFixture dbSize(int number, long size, long dbSizeInUse) {
+        return updateMember(number, member -> {
+            member.dbSize = size;
+            member.dbSizeInUse = dbSizeInUse;
+        });
+    }
+
+    /** All members have committed and applied this many entries. */
+    public ClusterFixture committed(long index) {
+        members.values().forEach(member -> {
+            member.committed = index;
+            member.applied = index;
+        });
+        return this;
+    }
+
+    // ---- the member list ----
+
+    public ClusterFixture unstarted(int number, boolean learner) {
+        return add(member(number, "", learner));
+    }
+
+    public ClusterFixture voter(int number, String name) {
+        return add(member(number, name, false));
+    }
+
+    public ClusterFixture learner(int number) {
+        return add(member(number, "m" + number, true));
+    }
+
+    /** The member was removed from the list. */
+    public ClusterFixture removed(int number) {
+        members.remove(id(number));
+        return this;
+    }
+
+    public ClusterFixture noMemberList() {
+        hasMemberList = false;
+        return this;
+    }
+
+    public ClusterFixture listAge(Duration age) {
+        listAge = age;
+        return this;
+    }
+
+    public ClusterFixture local(Optional<MemberId> id) {
+        local = id;
+        return this;
+    }
+
+    /** A member of that cluster answers at the local endpoint instead of m1. */
+    public ClusterFixture servedBy(MemberId memberId, ClusterId cluster) {
+        clusterMismatch =
+                Optional.of(new ClusterMismatch(CLUSTER_ID, memberId, cluster, Path.of("/state/members.json")));
+        return unreachable(1);
+    }
+
+    // ---- what is known of the cluster ----
+
+    /** The member still answers as before. */
+    public ClusterFixture rolledBack(int number) {
+        rolledBack.put(id(number), member(number, "m" + number, false).label() + " was rolled back");
+        return this;
+    }
+
+    public ClusterFixture lostWrites(String message) {
+        lostWrites = Optional.of(message);
+        return this;
+    }
+
+    /** Raised by that member, or by none in particular if the number is 0. */
+    public ClusterFixture alarm(int number, String kind) {
+        alarms.add(new Alarm(number == 0 ? MemberId.NONE : id(number), kind));
+        return this;
+    }
+
+    public ClusterFixture alarmsUnavailable() {
+        alarmsFailure = Optional.of("no healthy member could be asked");
+        return this;
+    }
+
+    /** By the monotonic clock. */
+    public ClusterFixture observedAt(long nanos) {
+        observedAt = nanos;
+        return this;
+    }
+
+    // ---- what else the gates use ----
+
+    public ClusterFixture unit(Optional<UnitState> state) {
+        unit = state;
+        return this;
+    }
+
+    public ClusterFixture lock(LockState state) {
+        lock = state;
+        return this;
+    }
+
+    public ClusterFixture record(RecordState state) {
+        record = state;
+        return this;
+    }
+
+    public ClusterFixture configured(Optional<ConfiguredMember> member) {
+        configured = member;
+        return this;
+    }
+
+    public ClusterFixture expectedMember(Optional<MemberId> member) {
+        expectedMember = member;
+        return this;
+    }
+
+    public ClusterFixture joinBlocker(String reason) {
+        joinBlocker = Optional.of(reason);
+        return this;
+    }
+
+    public ClusterFixture data(DataState state) {
+        data = state;
+        return this;
+    }
+
+    public ClusterFixture cause(FailureCause failureCause) {
+        cause = failureCause;
+        return this;
+    }
+
+    public ClusterFixture allowOutage() {
+        allowOutage = true;
+        return this;
+    }
+
+    /** How long the member must have been healthy. */
+    public ClusterFixture settle(Duration duration) {
+        settle = duration;
+        return this;
+    }
+
+    public Duration settle() {
+        return settle;
+    }
+
+    /** What the start gates use. */
+    public HealthObservation observation() {
+        Optional<String> unitFailure =
+                unit.isPresent() ? Optional.empty() : Optional.of("systemctl did not answer within 5 s");
+        return new HealthObservation(cluster(), unit, unitFailure, Instant.EPOCH);
+    }
+
+    public StopGates.StopContext stopContext() {
+        return new StopGates.StopContext(
+                observation(), lock, record, configured, expectedMember, allowOutage, MANUAL_COMMANDS);
+    }
+
+    public RecoverGates.RecoverContext recoverContext() {
+        return new RecoverGates.RecoverContext(
+                observation(), lock, record, configured, joinBlocker, data, cause, MANUAL_COMMANDS);
+    }
+
+    public ClusterView cluster() {
+        List<Member> list = members.values().stream().map(state -> state.member).toList();
+        return new ClusterView(
+                Optional.of(new MemberList(CLUSTER_ID, list)).filter(ignored -> hasMemberList),
+                listAge,
+                local,
+                members.values().stream()
+                        .filter(state -> hasMemberList && state.probed)
+                        .map(MemberState::toObservation)
+                        .toList(),
+                alarms,
+                alarmsFailure,
+                observedAt,
+                clusterMismatch,
+                new DataLoss(rolledBack, lostWrites));
+    }
+}

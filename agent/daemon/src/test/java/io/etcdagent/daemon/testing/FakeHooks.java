@@ -1,0 +1,68 @@
+package io.etcdagent.daemon.testing;
+
+import io.etcdagent.daemon.unit.Hooks;
+import io.etcdagent.daemon.unit.UnitException;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Optional;
+
+/** Steps that do nothing. The test decides when and how the last one ends. */
+public final class FakeHooks implements Hooks, Hooks.RunningHook {
+
+    private final List<String> startedHooks = new ArrayList<>();
+    private Optional<HookResult> result = Optional.empty();
+    private boolean available = true;
+
+    /** All steps that were begun, in order. */
+    public List<String> startedHooks() {
+        return List.copyOf(startedHooks);
+    }
+
+    /** How the step ends; empty while it is running. */
+    public void setResult(Optional<HookResult> hookResult) {
+        result = hookResult;
+    }
+
+    /** Whether the supervisor knows anything about the steps of an earlier agent. */
+    public void setAvailable(boolean isAvailable) {
+        available = isAvailable;
+    }
+
+    @Override
+    public Optional<String> blocker(String name) {
+        return Optional.empty();
+    }
+
+    @Override
+    public RunningHook start(String name) {
+        startedHooks.add(name);
+        return this;
+    }
+
+    @Override
+    public Optional<RunningHook> findRunning(String name) throws UnitException {
+        if (!available) {
+            throw new UnitException("the supervisor does not answer");
+        }
+        return startedHooks.contains(name) ? Optional.of(this) : Optional.empty();
+    }
+
+    @Override
+    public String name() {
+        return startedHooks.get(startedHooks.size() - 1);
+    }
+
+    @Override
+    public List<String> readNewLines() {
+        return List.of();
+    }
+
+    @Override
+    public Optional<HookResult> result() {
+        return result;
+    }
+
+    @Override
+    public void stop(Duration timeout) {}
+}

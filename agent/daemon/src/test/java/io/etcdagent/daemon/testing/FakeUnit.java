@@ -1,0 +1,114 @@
+package io.etcdagent.daemon.testing;
+
+import io.etcdagent.daemon.preflight.PreflightFinding;
+import io.etcdagent.daemon.preflight.PreflightReport;
+import io.etcdagent.daemon.unit.EtcdUnit;
+import io.etcdagent.daemon.unit.JoinSettings;
+import io.etcdagent.daemon.unit.ManualCommands;
+import io.etcdagent.daemon.unit.RescueTimer;
+import io.etcdagent.daemon.unit.UnitException;
+import io.etcdagent.daemon.unit.UnitState;
+import io.etcdagent.daemon.unit.UnitState.ActiveState;
+import java.time.Duration;
+import java.util.List;
+import java.util.Optional;
+import java.util.concurrent.Callable;
+import java.util.function.Function;
+import java.util.stream.Stream;
+
+/** A unit that can only be observed, unless a test overrides more. */
+public class FakeUnit implements EtcdUnit {
+
+    private final Callable<UnitState> stateSupplier;
+    private final Function<String, List<String>> logByInvocation;
+
+    private volatile PreflightReport preflight = PreflightReport.PASSED;
+
+    /** A unit that keeps running. */
+    public FakeUnit() {
+        this(() -> state(ActiveState.ACTIVE, "run"));
+    }
+
+    public FakeUnit(Callable<UnitState> stateSupplier) {
+        this(stateSupplier, invocationId -> List.of());
+    }
+
+    /** @param logByInvocation returns the log of a run */
+    public FakeUnit(Callable<UnitState> stateSupplier, Function<String, List<String>> logByInvocation) {
+        this.stateSupplier = stateSupplier;
+        this.logByInvocation = logByInvocation;
+    }
+
+    /** A state without any problem, in the run of that name. */
+    public static UnitState state(ActiveState active, String invocationId) {
+        return new UnitState(active, "running", Optional.of(invocationId), Optional.empty(), 42, "success", 0, 0);
+    }
+
+    /** What the preflight finds about the next start of this unit. */
+    public PreflightReport preflight() {
+        return preflight;
+    }
+
+    /** Gives the next start these problems, and no others. */
+    public void setPreflight(PreflightFinding.Kind... kinds) {
+        preflight = new PreflightReport(Stream.of(kinds)
+                .map(kind -> new PreflightFinding(kind, kind + ".", "Repair it"))
+                .toList());
+    }
+
+    @Override
+    public String name() {
+        return "etcd.service";
+    }
+
+    @Override
+    public ManualCommands manualCommands() {
+        return ManualCommands.systemd(name());
+    }
+
+    @Override
+    public UnitState state() throws UnitException {
+        try {
+            return stateSupplier.call();
+        } catch (UnitException | RuntimeException e) {
+            throw e;
+        } catch (Exception e) {
+            throw new IllegalStateException(e);
+        }
+    }
+
+    @Override
+    public List<String> invocationLog(String invocation, int lines) {
+        return logByInvocation.apply(invocation);
+    }
+
+    @Override
+    public List<String> invocationLog(int lines) {
+        return List.of();
+    }
+
+    @Override
+    public List<String> logTail(int lines) {
+        return List.of();
+    }
+
+    @Override
+    public void stop(Duration timeout) throws UnitException {
+        throw new UnitException("nothing is stopped in this test");
+    }
+
+    @Override
+    public void start() throws UnitException {
+        throw new UnitException("nothing is started in this test");
+    }
+
+    @Override
+    public RescueTimer rescueTimer() {
+        throw new UnsupportedOperationException();
+    }
+
+    @Override
+    public JoinSettings joinSettings() {
+        throw new UnsupportedOperationException();
+    }
+}
