@@ -164,7 +164,7 @@ scenario_a_host_that_hangs_in_its_reboot_pauses_the_rollout() {
         must on_each forbid_reboots && must on_each agent_with
 }
 
-agent_with_little_patience() { agent_with "$1" Environment=ETCD_AGENT_BETWEEN_TIMEOUT=40; }
+agent_with_little_patience() { agent_with "$1" Environment=ETCD_AGENT_HOOK_TIMEOUT=40; }
 is_told_as_failed() { api "$1" /v1/rollouts/current | grep -q 'the result of the step reboot is not known'; }
 
 # unattended-upgrades does this to several hosts in one night. The second host has to wait while the first one is down.
@@ -215,7 +215,7 @@ all_were_rebooted_since() { [ -z "$(printf '%s\n' "$1" "$(boot_ids)" | sort | un
 # The first backup is due at once, and so is the next one when the newest is found damaged.
 scenario_backups_are_made_and_rehearsed_and_a_damaged_one_is_found() {
     local name file
-    for name in "${cluster_hosts[@]}"; do must agent_with "$name" Environment=ETCD_AGENT_BACKUP_EVERY=1d || return 1; done
+    for name in "${cluster_hosts[@]}"; do must agent_with "$name" Environment=ETCD_AGENT_BACKUP_INTERVAL=1d || return 1; done
     must await 90 has_backup && must await 90 a_backup_was_rehearsed || return 1
     IFS=/ read -r name file < <(backups)
     must change_a_byte "$name" "$file" && must ends_with 1 ctl "$name" backup verify && must says 'is damaged' &&

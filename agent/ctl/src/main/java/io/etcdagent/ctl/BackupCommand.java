@@ -25,7 +25,7 @@ import picocli.CommandLine.Command;
         synopsisSubcommandLabel = "[list|now|verify]",
         description = {
             "List, make or verify the backups of this node",
-            "If ETCD_AGENT_BACKUP_EVERY is set, one of the nodes makes a backup per interval; see BACKUPS in"
+            "If ETCD_AGENT_BACKUP_INTERVAL is set, one of the nodes makes a backup per interval; see BACKUPS in"
                     + " etcd-agent(8). To restore a backup, see etcd-agentctl rebuild."
         },
         footer = {"  etcd-agentctl backup", "  etcd-agentctl backup now"})
@@ -49,7 +49,7 @@ class BackupCommand implements Subcommand {
         List<String> lines = new ArrayList<>();
         Long interval = view.intervalSeconds();
         if (interval == null) {
-            lines.add("no regular backups are made; to change that, set ETCD_AGENT_BACKUP_EVERY");
+            lines.add("no regular backups are made; to change that, set ETCD_AGENT_BACKUP_INTERVAL");
         } else {
             lines.add(newest(view.latest()) + "; a new one is made every " + duration(Duration.ofSeconds(interval)));
         }

@@ -31,7 +31,7 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Restores a whole cluster as etcd's guide describes it, without the agents. */
+/** Tests accepting a rollback after the cluster was restored manually, following etcd's disaster recovery guide. */
 @Tag("long")
 final class AcceptRollbackIT {
 
@@ -45,7 +45,7 @@ final class AcceptRollbackIT {
     void acceptRollback_repeatedRestores_acceptsEachSeparately() throws Exception {
         try (TestAgents agents = TestAgents.start(AgentsSetup.of(3).withEmbedded(InProcessAgent::start))) {
             TestAgent first = agents.get(0);
-            // The snapshot holds an earlier acceptance and a running rollout, which then ends.
+            // The snapshot contains a previous acceptance and a running rollout.
             first.client().acceptRollback(ACCEPT);
             first.startRollout(RolloutRequest.of(RolloutKind.RESTART).withReason("a test"));
             Path snapshot = saveSnapshot(first, "during-rollout.db");
@@ -74,7 +74,11 @@ final class AcceptRollbackIT {
     }
 
     private static void awaitRollout(TestAgent agent, RolloutState state) {
-        Await.until("the rollout ends", TIMEOUT, () -> agent.client().rollout().state(), state::equals);
+        Await.until(
+                "the rollout is " + state,
+                TIMEOUT,
+                () -> agent.client().rollout().state(),
+                state::equals);
     }
 
     private static void awaitRolledBack(TestAgents agents) {
@@ -104,7 +108,7 @@ final class AcceptRollbackIT {
     private Path saveSnapshot(TestAgent agent, String name) {
         Path file = directory.resolve(name);
         Await.until(
-                "a snapshot",
+                "the snapshot is saved",
                 TIMEOUT,
                 () -> new Etcdctl(agent.endpoint()).run("snapshot", "save", file.toString()),
                 output -> true);

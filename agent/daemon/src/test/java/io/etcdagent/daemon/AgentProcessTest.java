@@ -26,7 +26,7 @@ class AgentProcessTest {
 
     @Test
     void notifyVariables_areUsedButNotInherited() throws Exception {
-        Path environmentDump = directory.resolve("seen");
+        Path environmentDump = directory.resolve("environment");
         Commands.writeScript(
                 directory.resolve("systemctl"),
                 "env >'" + environmentDump + ".new'; mv '" + environmentDump + ".new' '" + environmentDump
@@ -45,8 +45,8 @@ class AgentProcessTest {
             assertTrue(Files.notExists(directory.resolve("agent.sock")));
         }
 
-        // Another process may still be running and writing here.
-        Await.until("what it started has ended", TIMEOUT, this::hasNoSubprocesses);
+        // A subprocess may still be writing to the directory.
+        Await.until("all subprocesses have exited", TIMEOUT, this::hasNoSubprocesses);
         assertEquals(
                 List.of(),
                 Files.readAllLines(environmentDump).stream()
@@ -54,7 +54,7 @@ class AgentProcessTest {
                         .toList());
     }
 
-    /** The agent must exit although its threads have started by then. */
+    /** The agent must exit even though its threads are already running. */
     @Test
     void start_socketCannotBeCreated_exitsWithOne() throws Exception {
         Files.createDirectory(directory.resolve("agent.sock"));

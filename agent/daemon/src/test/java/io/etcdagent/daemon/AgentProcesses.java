@@ -5,7 +5,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import java.nio.file.Path;
 import java.util.concurrent.TimeUnit;
 
-/** The agent's program as a separate process, without any of etcd's settings in its environment. */
+/** Runs the agent as a separate process, with all {@code ETCD*} variables removed from its environment. */
 final class AgentProcesses {
 
     private AgentProcesses() {}
@@ -23,7 +23,7 @@ final class AgentProcesses {
     }
 
     static int awaitExitStatus(Process agent) throws InterruptedException {
-        assertTrue(agent.waitFor(60, TimeUnit.SECONDS), "the agent does not end");
+        assertTrue(agent.waitFor(60, TimeUnit.SECONDS), "the agent did not exit");
         return agent.exitValue();
     }
 }

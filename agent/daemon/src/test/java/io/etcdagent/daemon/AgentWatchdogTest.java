@@ -24,7 +24,7 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Tests a whole agent with a real datagram socket in place of systemd's. The test blocks the agent's loops. */
+/** Tests the systemd watchdog of a complete agent, using a real notify socket. */
 class AgentWatchdogTest {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(30);
@@ -60,7 +60,7 @@ class AgentWatchdogTest {
     void watchdog_healthLoopBlocked_stopsKeepAlives() throws Exception {
         notifySocket.awaitLine(KEEP_ALIVE);
         Await.until(
-                "the status line tells of cluster and unit",
+                "the status line reports the cluster and the unit",
                 TIMEOUT,
                 () -> notifySocket.lines(),
                 lines -> lines.stream()
@@ -69,14 +69,14 @@ class AgentWatchdogTest {
                                 && line.endsWith("; etcd.service active")));
 
         blockUnitState = true;
-        Await.until("the health loop is held", TIMEOUT, () -> blockedCalls.get() == 1);
-        Await.until("no sign comes for as long as systemd waits for one", TIMEOUT, () -> {
+        Await.until("the health loop is blocked", TIMEOUT, () -> blockedCalls.get() == 1);
+        Await.until("keep-alives stop for longer than the watchdog timeout", TIMEOUT, () -> {
             long previousCount = notifySocket.count(KEEP_ALIVE);
             TimeUnit.NANOSECONDS.sleep(WATCHDOG_TIMEOUT.multipliedBy(2).toNanos());
             return notifySocket.count(KEEP_ALIVE) == previousCount;
         });
 
-        // By now any other loop that makes no progress would count as stuck, too.
+        // By now, any other loop that made no progress would also count as stalled.
         released.countDown();
         notifySocket.awaitNext(KEEP_ALIVE);
     }
@@ -89,7 +89,7 @@ class AgentWatchdogTest {
                 directory.resolve("state").toString(),
                 "ETCD_AGENT_HEALTH_INTERVAL",
                 "1",
-                // No etcd answers there, and the agent runs nevertheless.
+                // Nothing listens on this port, which must not prevent the agent from running.
                 "ETCD_AGENT_ENDPOINT",
                 "http://127.0.0.1:1"));
         return ConfigReport.of(values, unit -> EtcdDiscovery.DiscoveryResult.unknown(List.of()))

@@ -21,7 +21,7 @@ import java.time.Duration;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
 
-/** Tests that a real agent backs up a real etcd, has the backup copied, and later detects damage to it. */
+/** Tests backups, backup hooks and backup verification with a real etcd. */
 @ExtendWith(SharedClusterExtension.class)
 final class BackupIT {
 
@@ -36,7 +36,7 @@ final class BackupIT {
     private BackupTask runBackupTask(boolean verify) throws Exception {
         agent.client().startBackup(new BackupRequest(verify));
         BackupsView backups = Await.until(
-                "the task ends",
+                "the task finishes",
                 TIMEOUT,
                 () -> agent.client().backups(),
                 view -> task(view).state() != OperationState.RUNNING);
@@ -51,7 +51,7 @@ final class BackupIT {
 
     @Test
     void backup_isRestorableCopiedAndCheckedForCorruption() throws Exception {
-        Path copyDirectory = Files.createDirectories(agent.hookDirectory().resolveSibling("elsewhere"));
+        Path copyDirectory = Files.createDirectories(agent.hookDirectory().resolveSibling("copies"));
         Path directory = agent.stateDirectory().resolve("backups");
         Commands.writeScript(
                 agent.hookDirectory().resolveSibling("backup.d/copy"),
@@ -61,7 +61,7 @@ final class BackupIT {
 
         assertEquals(OperationState.SUCCEEDED, backup.state(), backup::message);
         String name = agent.client().backups().backups().get(0).file();
-        Await.until("it is copied", TIMEOUT, () -> Files.exists(copyDirectory.resolve(name)));
+        Await.until("the hook has copied the backup", TIMEOUT, () -> Files.exists(copyDirectory.resolve(name)));
         new Etcdctl(agent.endpoint())
                 .run(
                         "snapshot",

@@ -55,7 +55,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.TestInstance;
 import org.junit.jupiter.api.Timeout;
 
-/** Tests how three real agents clear the alarm after etcd has reached its quota. */
+/** Tests clearing the NOSPACE alarm with three real agents. */
 @TestInstance(TestInstance.Lifecycle.PER_CLASS)
 @Timeout(value = 20, unit = TimeUnit.MINUTES)
 final class ClearAlarmIT {
@@ -64,7 +64,7 @@ final class ClearAlarmIT {
     private static final long QUOTA = 12L << 20;
     private static final String VALUE = "x".repeat(400_000);
 
-    /** Fills whole pages, so that little space in them stays free. */
+    /** A multiple of the page size, so that little space is wasted. */
     private static final String SMALL_VALUE = "x".repeat(20_000);
 
     private final TestConnections connections = TestConnections.plain();
@@ -78,7 +78,7 @@ final class ClearAlarmIT {
                 .withEmbedded(InProcessAgent::start));
     }
 
-    /** Makes sure that the next test begins with an empty cluster that accepts writes. */
+    /** Leaves the cluster empty and writable for the next test. */
     @AfterEach
     void resetCluster() throws AgentException {
         agents.all().forEach(TestAgent::awaitResponding);
@@ -109,12 +109,12 @@ final class ClearAlarmIT {
         return new Etcdctl(agents.get(0).endpoint());
     }
 
-    /** Writes one key until etcd has no space left, so that nearly all data is history. */
+    /** Overwrites one key until the quota is exceeded, so that compaction frees nearly everything. */
     private void fillWithHistory() {
         fill(number -> Transaction.begin().put("/fill", VALUE));
     }
 
-    /** Writes new keys until etcd has no space left, so that compaction frees nothing. */
+    /** Writes new keys until the quota is exceeded, so that compaction frees nothing. */
     private void fillWithKeys() {
         fill(number -> {
             Transaction transaction = Transaction.begin();
@@ -139,7 +139,7 @@ final class ClearAlarmIT {
                 full = true;
             }
         }
-        Await.until("the alarm stands", TIMEOUT, this::alarms, activeAlarms -> !activeAlarms.isEmpty());
+        Await.until("the alarm is active", TIMEOUT, this::alarms, activeAlarms -> !activeAlarms.isEmpty());
     }
 
     private List<AlarmView> alarms() throws AgentException {
@@ -179,7 +179,7 @@ final class ClearAlarmIT {
             assertTrue(alarms().stream().allMatch(alarm -> alarm.alarm().equals("NOSPACE")), alarms().toString());
             TestAgent coordinator = agents.followers().get(0);
             Await.until(
-                    "health says so",
+                    "the quota check fails",
                     TIMEOUT,
                     () -> coordinator.client().health().checks(),
                     checks -> checks.stream()
@@ -291,7 +291,7 @@ final class ClearAlarmIT {
         agent.start();
         agent.awaitReady();
         assertEquals("NOSPACE", alarms().get(0).alarm());
-        // The restarted agent cannot report its disk space under the alarm, so its own member is left to it.
+        // The restarted agent cannot report its disk space during the alarm, so only it may defragment its member.
         assertTrue(clear(agents.get(2)).gates().stream().allMatch(gate -> gate.is(GateId.DISK_SPACE)));
         if (!alarms().isEmpty()) {
             assertEquals(OperationState.SUCCEEDED, clear(agent).state());
@@ -299,7 +299,7 @@ final class ClearAlarmIT {
         assertEquals(List.of(), alarms());
     }
 
-    /** An agent that restarts under the alarm cannot write its report again. */
+    /** An agent that restarts during the alarm cannot publish its disk space again. */
     @Test
     @Tag("long")
     void clear_unknownDiskSpace_defragmentsOnlyLocalMember() throws Exception {
@@ -318,11 +318,11 @@ final class ClearAlarmIT {
         assertTrue(connections.get(agents.get(1).endpoint()).status(TIMEOUT).dbSize() > QUOTA / 2);
         Object fileKey = databaseFileKey(agents.get(0));
         assertEquals(1, clear(agents.get(1)).gates().size());
-        assertEquals(fileKey, databaseFileKey(agents.get(0)), "a defragmented member is left alone");
+        assertEquals(fileKey, databaseFileKey(agents.get(0)), "a member must not be defragmented twice");
         assertEquals(OperationState.SUCCEEDED, clear(agents.get(2)).state());
     }
 
-    /** A defragmentation replaces the file. */
+    /** Returns the identity of the database file, which defragmentation replaces. */
     private static Object databaseFileKey(TestAgent agent) throws IOException {
         return Files.readAttributes(agent.dataDirectory().resolve("member/snap/db"), BasicFileAttributes.class)
                 .fileKey();

@@ -32,7 +32,7 @@ final class ClusterMismatchIT {
             agents.recreateCluster(agent);
 
             Await.until(
-                    "a gate says what to do about the other cluster",
+                    "a gate suggests accept-rollback",
                     TIMEOUT,
                     () -> agent.client().gates().gates().stream()
                             .anyMatch(gate -> String.valueOf(gate.remedy()).contains(RollbackDetector.ACCEPT_COMMAND)));

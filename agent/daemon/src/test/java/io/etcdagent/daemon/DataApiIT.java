@@ -29,7 +29,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.api.function.Executable;
 
-/** Tests what three real agents show of the data in etcd. */
+/** Tests the data API against a real cluster. */
 @ExtendWith(SharedClusterExtension.class)
 final class DataApiIT {
 
@@ -66,7 +66,7 @@ final class DataApiIT {
                 for (int i = 0; i < 50; i++) {
                     byte[] value = new byte[random.nextInt(200)];
                     random.nextBytes(value);
-                    // Each key occurs only once in a transaction, because etcd refuses duplicates.
+                    // etcd rejects a transaction that writes the same key twice.
                     writer.put(key(random.nextInt(40) * 50 + i), value, random.nextInt(4) == 0 ? lease : 0);
                 }
                 writer.flush();
@@ -128,7 +128,7 @@ final class DataApiIT {
         }
         assertEquals(
                 404,
-                expectProblem(() -> agent.client().snapshot("nobody", TIMEOUT).close())
+                expectProblem(() -> agent.client().snapshot("unknown", TIMEOUT).close())
                         .status());
     }
 }

@@ -33,7 +33,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.TestInstance;
 import org.junit.jupiter.api.function.Executable;
 
-/** Tests the agent with the heap size of a release, and with more keys and readers than in real use. */
+/** Tests the data API with the heap size of the release build, and with more keys and readers than in typical use. */
 @Tag("long")
 @TestInstance(TestInstance.Lifecycle.PER_CLASS)
 final class DataApiMemoryIT {
@@ -77,7 +77,7 @@ final class DataApiMemoryIT {
                 }
             }
             Await.until(
-                    "those who left are forgotten",
+                    "the closed streams are released",
                     TIMEOUT,
                     () -> KeyListing.fetch(
                             agent,
@@ -90,12 +90,10 @@ final class DataApiMemoryIT {
             assertEquals(KEY_COUNT, count);
         }
         long growthKib = LimitedHeapAgent.memoryKib(agent, "VmHWM") - initialKib;
-        assertTrue(growthKib < 16 * 1024, "it has grown by " + growthKib + " KiB");
+        assertTrue(growthKib < 16 * 1024, "RSS grew by " + growthKib + " KiB");
     }
 
-    /**
-     * The maximum of parallel requests with the largest answers, and further requests on top. The agent must survive.
-     */
+    /** Opens the maximum number of streams with the largest possible values, and sends more requests on top. */
     @Test
     void streams_maxConcurrency_fitInHeap() throws Exception {
         TestAgent agent = agents.get(0);
@@ -116,7 +114,7 @@ final class DataApiMemoryIT {
         for (int round = 0; round < 2; round++) {
             List<DataStream> streams = new ArrayList<>();
             try {
-                // These readers stop reading, so each request holds as much memory as it ever can.
+                // These readers stall, so each request holds its maximum amount of memory.
                 for (int i = 0; i < 2; i++) {
                     streams.add(openWithRetry(() -> agent.client().watch(watchQuery, TIMEOUT)));
                 }
@@ -141,7 +139,7 @@ final class DataApiMemoryIT {
                 streams.forEach(DataStream::close);
             }
             Await.until(
-                    "those who left are forgotten",
+                    "the closed streams are released",
                     TIMEOUT,
                     () -> leaseKeys(agent, lease),
                     keys -> keys.orElse(List.of()).size() == 38_000);
@@ -153,14 +151,12 @@ final class DataApiMemoryIT {
         }
     }
 
-    /**
-     * Repeats a request until there is room for it: the agent may not have noticed yet that another reader has left.
-     */
+    /** Retries, because the agent may not have noticed yet that another reader has disconnected. */
     private static DataStream openWithRetry(Callable<DataStream> request) {
-        return Await.until("there is room for one more", TIMEOUT, request, ignored -> true);
+        return Await.until("the stream is accepted", TIMEOUT, request, ignored -> true);
     }
 
-    /** The keys of a lease; empty if the agent has no room for the request. */
+    /** Returns the keys attached to a lease, or empty if the agent is busy. */
     private static Optional<List<String>> leaseKeys(TestAgent agent, long lease) throws AgentException {
         try (DataStream leases = agent.client().leases(DataQuery.all(), TIMEOUT)) {
             for (InspectLine line = leases.next(); line.trailer() == null; line = leases.next()) {

@@ -29,7 +29,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.ExtendWith;
 
-/** Tests how three real agents defragment their members, and what happens if they die or are disturbed meanwhile. */
+/** Tests defragmentation with three real agents, including member failures. */
 @ExtendWith(SharedClusterExtension.class)
 @Timeout(value = 10, unit = TimeUnit.MINUTES)
 final class DefragmentIT {
@@ -77,7 +77,7 @@ final class DefragmentIT {
             assertEquals(List.of(), observer.outages());
         }
         assertFalse(leader.isLeader());
-        assertTrue(dbSize(follower) >= followerSize, "only the member that was asked is defragmented");
+        assertTrue(dbSize(follower) >= followerSize, "only the requested member must be defragmented");
     }
 
     @Test

@@ -97,7 +97,7 @@ final class ExampleControllerIT {
 
     private static ProcessResult awaitExit(Process program, String runId) throws Exception {
         try {
-            assertTrue(program.waitFor(RUN_TIMEOUT_SECONDS, TimeUnit.SECONDS), "it does not end");
+            assertTrue(program.waitFor(RUN_TIMEOUT_SECONDS, TimeUnit.SECONDS), "the controller did not exit");
         } finally {
             program.destroyForcibly();
         }
@@ -123,14 +123,14 @@ final class ExampleControllerIT {
         first.awaitHealthy();
 
         Process program = startController("run-1", operator, authority.ca());
-        // An agent that dies during its own member's turn leaves a lock that must expire first.
+        // An agent that dies while restarting its own member would leave a lock that has to expire first.
         Await.until(
-                "it follows the restart of another member",
+                "the controller reports the restart of another member",
                 TIMEOUT,
                 () -> readOutput("run-1.out").lines().anyMatch(line -> line.matches("first: node[23]: running in .*")));
         followedAgent.kill();
         Await.until(
-                "it tells that this agent is gone",
+                "the controller reports the unreachable agent",
                 TIMEOUT,
                 () -> readOutput("run-1.out").contains("first: " + first.remoteAddress(followedAgent)));
         followedAgent.start();
@@ -148,13 +148,13 @@ final class ExampleControllerIT {
         assertEquals(RolloutState.SUCCEEDED, firstRollout.state());
         assertTrue(
                 Optional.ofNullable(firstRollout.endedAt()).orElseThrow().compareTo(secondRollout.createdAt()) <= 0,
-                firstRollout.endedAt() + " and then " + secondRollout.createdAt());
+                firstRollout.endedAt() + " is after " + secondRollout.createdAt());
 
         ProcessResult rerun = awaitExit(startController("run-1", operator, authority.ca()), "run-1");
         assertEquals(0, rerun.status(), rerun.out() + rerun.err());
         List<Long> finalPids = new ArrayList<>(pids(first));
         finalPids.addAll(pids(second));
-        assertEquals(restartedPids, finalPids, "what was done under the same word is not done again");
+        assertEquals(restartedPids, finalPids, "a repeated run ID must not restart anything");
     }
 
     @Test
@@ -163,10 +163,10 @@ final class ExampleControllerIT {
                 .findFirst()
                 .map(RolloutView::id)
                 .orElse("");
-        first.get(0).startRollout(RolloutRequest.of(RolloutKind.RESTART).withReason("an operator's"));
-        first.get(0).client().pauseRollout(new RolloutChangeRequest(null, "lunch"));
+        first.get(0).startRollout(RolloutRequest.of(RolloutKind.RESTART).withReason("manual rollout"));
+        first.get(0).client().pauseRollout(new RolloutChangeRequest(null, "change freeze"));
         ProcessResult result = awaitExit(startController("run-2", operator, authority.ca()), "run-2");
-        first.get(0).client().abortRollout(new RolloutChangeRequest(null, "the test is over"));
+        first.get(0).client().abortRollout(new RolloutChangeRequest(null, "cleanup"));
 
         assertEquals(3, result.status(), result.out() + result.err());
         assertTrue(result.out().contains("in the way: restart "), result.out());

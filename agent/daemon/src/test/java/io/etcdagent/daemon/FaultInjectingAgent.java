@@ -24,12 +24,11 @@ import java.util.Map;
 import java.util.Optional;
 
 /**
- * The agent as shipped, with two additions for tests: its operations can be held ({@link FaultPoints}) before and after
- * each phase is written to the journal, and right before and after they stop or start etcd; and its monotonic clock can
- * be advanced.
+ * An agent with two additions for tests. Its operations can be suspended at {@link FaultPoints}: before and after each
+ * checkpoint, and before and after etcd is stopped or started. Its monotonic clock can be advanced.
  *
- * <p>The points are in the directory of the control socket. {@code PATIENCE_SECONDS} in the environment is how long a
- * rollout waits for a closed gate, as shipped if unset.
+ * <p>The fault points are files in the directory of the control socket. The environment variable {@code
+ * GATE_TIMEOUT_SECONDS} overrides how long a rollout waits for a failed gate.
  */
 public final class FaultInjectingAgent {
 
@@ -40,10 +39,10 @@ public final class FaultInjectingAgent {
         System.exit(Main.run(arguments, environment, System.out, System.err, createPlatform(environment)));
     }
 
-    /** The agent in a separate process, which a test can kill. */
+    /** Runs the agent in a separate process, which a test can kill. */
     static final AgentProgram PROGRAM = new AgentProgram(FaultInjectingAgent.class.getName(), Map.of());
 
-    /** Ends an agent and starts it again as {@link #PROGRAM}. */
+    /** Stops an agent and starts it again as {@link #PROGRAM}. */
     static void restartAsProcess(TestAgent agent) {
         agent.terminate();
         agent.start(PROGRAM);
@@ -54,7 +53,7 @@ public final class FaultInjectingAgent {
         return new FaultInjectingPlatform(
                 environment,
                 new FaultPoints(Path.of(environment.get("ETCD_AGENT_SOCKET")).resolveSibling(".")),
-                Optional.ofNullable(environment.get("PATIENCE_SECONDS"))
+                Optional.ofNullable(environment.get("GATE_TIMEOUT_SECONDS"))
                         .map(Long::parseLong)
                         .map(Duration::ofSeconds));
     }
@@ -97,7 +96,7 @@ public final class FaultInjectingAgent {
         }
     }
 
-    /** The fault points {@code PHASE.before} and {@code PHASE.after}, around the journal entry for the phase. */
+    /** Adds the fault points {@code PHASE.before} and {@code PHASE.after} around each checkpoint. */
     private record FaultInjectingStore(OperationStore delegate, FaultPoints points) implements OperationStore {
 
         @Override
@@ -114,8 +113,8 @@ public final class FaultInjectingAgent {
     }
 
     /**
-     * The fault points {@code etcd-stop.before}, after the last look, and {@code etcd-stop.after}, and the same for the
-     * start.
+     * Adds the fault points {@code etcd-stop.before}, {@code etcd-stop.after}, {@code etcd-start.before} and {@code
+     * etcd-start.after}.
      */
     private record FaultInjectingUnit(EtcdUnit delegate, FaultPoints points) implements EtcdUnit {
 

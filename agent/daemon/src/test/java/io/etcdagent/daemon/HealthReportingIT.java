@@ -36,7 +36,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.ExtendWith;
 
-/** Tests what three real agents report about a healthy and an unhealthy cluster, in health, diagnosis and metrics. */
+/** Tests the health reports, diagnoses and metrics of three real agents. */
 @ExtendWith(SharedClusterExtension.class)
 @Timeout(value = 10, unit = TimeUnit.MINUTES)
 final class HealthReportingIT {
@@ -53,9 +53,9 @@ final class HealthReportingIT {
                         .map(CheckView::id)
                         .toList());
         for (TestAgent node : agents.all()) {
-            // On a busy machine, a single look may find that a member answers late.
+            // On a busy machine, a single check can time out.
             Await.until(
-                    node.name() + " finds nothing wrong",
+                    node.name() + " has no findings",
                     TIMEOUT,
                     () -> node.client().diagnosis(),
                     report -> report.healthy()
@@ -64,7 +64,7 @@ final class HealthReportingIT {
         }
 
         Exposition page = Await.until(
-                "all of it is in the numbers", TIMEOUT, agent::metrics, HealthReportingIT::isHealthyAndMeasured);
+                "all metrics are reported", TIMEOUT, agent::metrics, HealthReportingIT::isHealthyAndMeasured);
         assertEquals(agent.metric("etcd_server_quota_backend_bytes"), page.value("etcd_agent_quota_bytes"));
         assertEquals(
                 Set.of(agents.leader().name()),
@@ -87,17 +87,14 @@ final class HealthReportingIT {
                 && !page.findAll("etcd_agent_quota_bytes").isEmpty();
     }
 
-    /**
-     * The member's own agent reports why it is down. The others only report that it is down, and stay healthy
-     * themselves.
-     */
+    /** The member's own agent reports the cause. Its peers stay healthy and report only that it is unreachable. */
     @Test
     void killedMember_isReportedAsExternalChange(TestAgents agents) throws Exception {
         TestAgent victim = agents.followers().get(0);
         TestAgent peer = agents.followers().get(1);
         Optional<ExternalChange> initialChange = externalChange(victim);
-        // An agent learns how its etcd ended only if it started it. Its own restart does not count as one by somebody
-        // else.
+        // An agent gets the exit status only of an etcd that it started. That restart must not count as an external
+        // change.
         victim.runToSuccess(OperationKind.RESTART);
         victim.client().freshHealth();
         assertEquals(initialChange, externalChange(victim));
@@ -105,14 +102,17 @@ final class HealthReportingIT {
         victim.destroyEtcd();
 
         ExternalChange change = Await.until(
-                        "it is told", TIMEOUT, () -> externalChange(victim), latest -> !latest.equals(initialChange))
+                        "the external stop is reported",
+                        TIMEOUT,
+                        () -> externalChange(victim),
+                        latest -> !latest.equals(initialChange))
                 .orElseThrow();
         assertEquals(ExternalChangeKind.STOPPED, change.kind());
         DiagnosisReport report = awaitPrimaryFinding(victim, "killed");
         assertEquals(RecoveryAdvice.NOT_RECOMMENDED, report.findings().get(0).recovery());
         assertTrue(report.findings().get(0).diagnosis().contains(victim.name() + " ("), report.toString());
         Await.until(
-                "another agent finds its own member well, and at most that it does not reach this one",
+                "the peer is healthy and reports at most an unreachable peer",
                 TIMEOUT,
                 () -> peer.client().diagnosis(),
                 diagnosis -> diagnosis.healthy()
@@ -133,7 +133,7 @@ final class HealthReportingIT {
         stoppedAgent.runToSuccess(OperationKind.STOP);
         for (TestAgent agent : agents.all()) {
             Await.until(
-                    agent.name() + " tells it",
+                    agent.name() + " reports the stop",
                     TIMEOUT,
                     () -> agent.client().health().cluster().reasons().toString(),
                     reasons -> reasons.contains(stoppedAgent.name() + " (")
@@ -143,7 +143,7 @@ final class HealthReportingIT {
         crashedAgent.destroyEtcd();
 
         Await.until(
-                "both are named, and the record is told as an old one",
+                "both members and the stale record are reported",
                 TIMEOUT,
                 () -> survivor.client().health().cluster(),
                 cluster -> cluster.verdict() == Verdict.UNAVAILABLE
@@ -153,10 +153,10 @@ final class HealthReportingIT {
         awaitPrimaryFinding(survivor, "no-quorum");
         assertServesOnlyStaleReads(survivor);
         Await.until(
-                "the numbers say so",
+                "the verdict metric is unavailable",
                 TIMEOUT,
                 () -> survivor.metrics().value("etcd_agent_cluster_verdict", "verdict", "unavailable") == 1);
-        // A page that made a call to etcd would take seconds.
+        // Without a quorum, a scrape that called etcd would take seconds.
         assertTimeoutPreemptively(TIMEOUT.dividedBy(2), () -> {
             for (int i = 0; i < 20; i++) {
                 survivor.metrics();
@@ -194,7 +194,7 @@ final class HealthReportingIT {
 
     private static DiagnosisReport awaitPrimaryFinding(TestAgent agent, String id) {
         return Await.until(
-                agent.name() + " finds " + id,
+                agent.name() + " diagnoses " + id,
                 TIMEOUT,
                 () -> agent.client().diagnosis(),
                 report -> !report.findings().isEmpty()

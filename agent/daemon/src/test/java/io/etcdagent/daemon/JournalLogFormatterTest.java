@@ -34,13 +34,13 @@ class JournalLogFormatterTest {
 
     @Test
     void format_stackTrace_prefixesEveryLine() {
-        LogRecord event = event(Level.SEVERE, "a defect");
+        LogRecord event = event(Level.SEVERE, "internal error");
         event.setThrown(new IllegalStateException("x\n<6>ready", new IllegalArgumentException("inner")));
 
         List<String> lines = formatForJournal(event).lines().toList();
 
         assertEquals(
-                List.of("<3>a defect", "<3>  java.lang.IllegalStateException: x", "<3>  <6>ready"),
+                List.of("<3>internal error", "<3>  java.lang.IllegalStateException: x", "<3>  <6>ready"),
                 lines.subList(0, 3));
         assertTrue(lines.contains("<3>  Caused by: java.lang.IllegalArgumentException: inner"), lines.toString());
         assertTrue(lines.stream().skip(1).allMatch(line -> line.startsWith("<3>  ")), lines.toString());

@@ -14,11 +14,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
 
-/**
- * A complete answer of an agent to a query for data.
- *
- * @param header describes the answer
- */
+/** The complete response to a key query. */
 record KeyListing(InspectHeader header, List<KeyView> keys) {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(60);
@@ -33,7 +29,7 @@ record KeyListing(InspectHeader header, List<KeyView> keys) {
         }
     }
 
-    /** Queries all keys under a prefix, with their whole values. */
+    /** Returns a query for all keys under a prefix, with untruncated values. */
     static DataQuery prefixQuery(String prefix) {
         return DataQuery.all().prefix(prefix.getBytes(UTF_8)).valueBytes(Integer.MAX_VALUE);
     }

@@ -8,12 +8,12 @@ import java.nio.file.Path;
 import java.util.HashMap;
 import java.util.Map;
 
-/** Starts an agent with the heap size of a release, and measures its memory. */
+/** Runs an agent with the heap size of the release build, and measures its memory. */
 final class LimitedHeapAgent {
 
     private LimitedHeapAgent() {}
 
-    /** @param heapMib in MiB, as packaging/native/Program.java has it */
+    /** Returns an agent with the given maximum heap. The release values are in packaging/native/Program.java. */
     static AgentProgram withHeap(int heapMib, Map<String, String> settings) {
         Map<String, String> environment = new HashMap<>(settings);
         environment.put(
@@ -25,7 +25,7 @@ final class LimitedHeapAgent {
         return new AgentProgram(ChildProcessMain.class.getName(), environment);
     }
 
-    /** The agent's memory in KiB, by a field name of /proc/PID/status (proc(5)). */
+    /** Returns a memory field of {@code /proc/PID/status} (proc(5)). */
     static long memoryKib(TestAgent agent, String field) throws IOException {
         return Files.readAllLines(Path.of("/proc/" + agent.pid() + "/status")).stream()
                 .filter(line -> line.startsWith(field + ":"))

@@ -23,7 +23,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 
 class MainTest {
 
-    /** Reads neither systemd nor the files of this machine. */
+    /** Isolates the test from systemd and the files of this machine. */
     private final class PlatformWithoutEtcd extends Platform {
         @Override
         Path defaultsFile() {
@@ -50,7 +50,7 @@ class MainTest {
         assertEquals(List.of(), help.err());
         assertTrue(
                 help.out().get(0).startsWith("Usage: etcd-agent "), help.out().toString());
-        // packaging/src/build/tree.sh makes the man page from these lines: name, meaning, default.
+        // The man page is generated from these three lines: name, description and default.
         for (Setting setting : Setting.values()) {
             int index = help.out().indexOf("  " + setting.variable());
             assertEquals("      " + setting.defaultDescription(), help.out().get(index + 2), setting::variable);
@@ -98,7 +98,7 @@ class MainTest {
         assertEquals(2, result.status());
     }
 
-    /** etcd-agent-adapt opens the sandbox for the printed paths, and ignores them if the exit status is not 0. */
+    /** etcd-agent-adapt relies on the exit status to decide whether the output is a list of paths. */
     @Test
     void dataPaths_noMember_fails() throws Exception {
         assertEquals(

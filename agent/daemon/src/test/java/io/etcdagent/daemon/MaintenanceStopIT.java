@@ -26,7 +26,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.api.function.Executable;
 
-/** Tests members that an operator keeps down: a stop, any work, and a start. */
+/** Tests stopping a member for maintenance, and the reboot lock. */
 @ExtendWith(SharedClusterExtension.class)
 final class MaintenanceStopIT {
 
@@ -51,7 +51,7 @@ final class MaintenanceStopIT {
         assertEquals(stopId, record.operation());
         assertEquals(Phase.HOOK, record.phase());
 
-        // Refused at once and not queued until the member is started, because nobody would expect the restart then.
+        // Refused rather than queued, because a restart long after the request would surprise the operator.
         assertRefused(() -> peer.submit(OperationKind.RESTART), "has been kept down on purpose since");
         assertRefused(() -> agent.submit(OperationKind.RESTART), "etcd-agentctl start");
         assertRefused(() -> unlock(agent, "another", true), "not to another");
@@ -65,7 +65,7 @@ final class MaintenanceStopIT {
         assertRefused(() -> unlock(agent, stopId, false), "there is no disruption record");
     }
 
-    /** A boot or a package upgrade may start it. Here a restarted agent that has lost its journal does. */
+    /** A reboot or package upgrade can start the member. Here, an agent that has lost its checkpoint does. */
     @Test
     void stop_memberStartedExternally_keepsRecordUntilStart() throws Exception {
         agent.runToSuccess(OperationKind.STOP);
@@ -85,7 +85,7 @@ final class MaintenanceStopIT {
     void rebootLock_keepsMemberRunningAndBlocksPeersUntilStart() throws Exception {
         long pid = agent.etcd().orElseThrow().pid();
         String operationId = agent.runToSuccess(OperationKind.REBOOT_LOCK).id();
-        // An upgrade before the reboot restarts the agent.
+        // A package upgrade before the reboot restarts the agent.
         restartAgent();
 
         agent.awaitPendingWork("ready for a reboot of its host");
@@ -98,7 +98,7 @@ final class MaintenanceStopIT {
         assertEquals(pid, agent.etcd().orElseThrow().pid());
     }
 
-    /** An agent that has just started does not know its cluster yet, and refuses all that concerns the lock. */
+    /** Restarts the agent and waits until it has observed the cluster, because it refuses lock requests until then. */
     private void restartAgent() {
         agent.restart();
         Await.until(
@@ -108,7 +108,7 @@ final class MaintenanceStopIT {
     }
 
     private static LockView unlock(TestAgent target, String operationId, boolean force) throws AgentException {
-        return target.client().unlock(new UnlockRequest(operationId, "why", force));
+        return target.client().unlock(new UnlockRequest(operationId, "a test", force));
     }
 
     private static void assertRefused(Executable request, String expectedText) {

@@ -32,7 +32,7 @@ import java.util.stream.LongStream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
 
-/** Tests what a controller can rely on, even if the agent is restarted meanwhile. */
+/** Tests operation history and idempotency keys, including across agent restarts. */
 @ExtendWith(SharedClusterExtension.class)
 final class OperationHistoryIT {
 
@@ -62,10 +62,10 @@ final class OperationHistoryIT {
         assertEquals(etcdPid, agent.etcd().orElseThrow().pid());
         agent.start();
 
-        // Its member has not answered the agent yet. The request waits for that, so nobody has to try again.
+        // The member has not responded to the new agent yet. The request waits for that, so clients need not retry.
         assertEquals(
                 OperationState.SUCCEEDED,
-                agent.awaitResult(agent.submit(dryRun("at once"))).state());
+                agent.awaitResult(agent.submit(dryRun("after restart"))).state());
         assertEquals(
                 firstId,
                 agent.client().startOperation(dryRun("once"), idempotencyKey).id());
@@ -83,7 +83,7 @@ final class OperationHistoryIT {
         return OperationRequest.of(OperationKind.RESTART).withReason(reason).withDryRun(true);
     }
 
-    /** Its agent is killed, and leaves a journal that cannot be read. */
+    /** The agent is killed while etcd is stopped, so only the disruption record shows that etcd must be started. */
     @Test
     void corruptCheckpoint_startsEtcdAndRefusesOperations() throws Exception {
         FaultInjectingAgent.restartAsProcess(agent);
@@ -99,9 +99,10 @@ final class OperationHistoryIT {
 
         agent.start();
 
-        Await.until("its etcd runs again", TIMEOUT, () -> agent.etcd().isPresent());
+        Await.until("etcd is running", TIMEOUT, () -> agent.etcd().isPresent());
         assertNotEquals(oldPid, agent.etcd().orElseThrow().pid());
-        Await.until("its record goes", TIMEOUT, () -> agent.client().lock().disruption() == null);
+        Await.until(
+                "the record is removed", TIMEOUT, () -> agent.client().lock().disruption() == null);
         agent.awaitPendingWork("the journal " + checkpointFile + " cannot be read");
         for (OperationKind kind : OperationKind.values()) {
             AgentProblemException refusal = assertThrows(AgentProblemException.class, () -> agent.submit(kind));
@@ -126,16 +127,16 @@ final class OperationHistoryIT {
         assertTrue(result.message().contains("the result could not be saved"), result.message());
     }
 
-    /** A pipe without a reader simulates the disk: it blocks every write for as long as the test wants. */
+    /** A FIFO without a reader simulates a hanging disk: every write to it blocks. */
     @Test
     void restart_historyWriteHangs_isNotDelayed() throws Exception {
         points.arm("check.after");
         String id = agent.client().startOperation(RESTART, idempotencyKey).id();
         points.awaitReached();
         Path tempFile = agent.stateDirectory().resolve("operations").resolve(id + ".json.new");
-        // While the newest event is being saved, there is a file of that name.
+        // The temporary file exists while the latest event is being saved, so mkfifo may have to be retried.
         Await.until(
-                "the pipe is made",
+                "the FIFO is created",
                 TIMEOUT,
                 () -> Commands.run(List.of("mkfifo", tempFile.toString())),
                 ignored -> true);
@@ -144,8 +145,7 @@ final class OperationHistoryIT {
         try {
             assertEquals(OperationState.SUCCEEDED, agent.awaitResult(id).state());
         } finally {
-            // Opening the pipe for reading and writing does not block, and releases the writer. Later writes find no
-            // pipe.
+            // Opening the FIFO read-write does not block, and unblocks the writer.
             FileChannel pipe = FileChannel.open(tempFile, StandardOpenOption.READ, StandardOpenOption.WRITE);
             Files.delete(tempFile);
             pipe.close();
@@ -157,7 +157,7 @@ final class OperationHistoryIT {
         points.arm("etcd-stop.after");
         String id = agent.client().startOperation(RESTART, idempotencyKey).id();
         Await.until(
-                "the other agent reports it",
+                "a peer reports the disruption",
                 TIMEOUT,
                 () -> agents.leader().client().health(),
                 report -> report.disruption() != null && report.cluster().verdict() != Verdict.HEALTHY);
@@ -171,7 +171,7 @@ final class OperationHistoryIT {
         points.disarm();
         assertEquals(OperationState.SUCCEEDED, agent.awaitResult(id).state());
         Await.until(
-                "the other agent reports that it is over",
+                "a peer reports a healthy cluster",
                 TIMEOUT,
                 () -> agents.leader().client().health(),
                 report -> report.disruption() == null && report.cluster().verdict() == Verdict.HEALTHY);

@@ -40,7 +40,7 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
-/** Tests how a cluster of three that has lost its quorum for good is rebuilt from what is left. */
+/** Tests rebuilding a three-member cluster that has permanently lost its quorum. */
 @Timeout(value = 10, unit = TimeUnit.MINUTES)
 final class RebuildIT {
 
@@ -85,9 +85,7 @@ final class RebuildIT {
         assertEquals(2, memberCount());
     }
 
-    /**
-     * The second agent gets its request while the first one's etcd is down, so it cannot know about the first rebuild.
-     */
+    /** The second rebuild starts while the first member is down, so it cannot detect the first rebuild. */
     @Test
     @Tag("long")
     void rebuild_concurrentOnTwoHosts_reportsSplitBrain() throws Exception {
@@ -111,7 +109,7 @@ final class RebuildIT {
                     agent.name() + " warns of the other cluster",
                     TIMEOUT,
                     () -> {
-                        // Without a request it looks for other clusters only once a minute.
+                        // A request triggers the search for other clusters, which otherwise runs once a minute.
                         agent.awaitResult(agent.submit(rebuild(clusterName()).withDryRun(true)));
                         return agent.client().health().checks();
                     },
@@ -121,7 +119,7 @@ final class RebuildIT {
         }
     }
 
-    /** Each process of the agent continues where the previous one ended. */
+    /** Each agent process resumes where the previous one was killed. */
     @Test
     @Tag("long")
     void rebuild_agentKilled_undoesBeforeMoveAndResumesAfter() throws Exception {
@@ -136,7 +134,10 @@ final class RebuildIT {
         points.disarm();
         first.start(FaultInjectingAgent.PROGRAM);
         Await.until(
-                "nothing is left of it", TIMEOUT, () -> listFiles(first.dataDirectory()), List.of("member")::equals);
+                "the staged copy is removed",
+                TIMEOUT,
+                () -> listFiles(first.dataDirectory()),
+                List.of("member")::equals);
 
         points.arm("move-aside.after");
         submitWithRetry(first, withOverrides(rebuild(clusterName()), "members-lost", "wal-applied"));
@@ -151,12 +152,12 @@ final class RebuildIT {
         points.disarm();
         first.start();
 
-        Await.until("the cluster is made", TIMEOUT, () -> readValue(first).equals("a value") && memberCount() == 1);
+        Await.until("the cluster is rebuilt", TIMEOUT, () -> readValue(first).equals("a value") && memberCount() == 1);
         first.awaitReady();
-        assertEquals(2, listFiles(first.dataDirectory()).size(), "the old data is kept, once");
+        assertEquals(2, listFiles(first.dataDirectory()).size(), "exactly one copy of the old data must be kept");
     }
 
-    /** By then this node has no data and is not on the member list. */
+    /** When the quorum is lost, this node has already been removed and its data moved aside. */
     @Test
     @Tag("long")
     void rebuild_recoveryLostQuorum_usesItsSnapshot() throws Exception {
@@ -192,7 +193,7 @@ final class RebuildIT {
         write(first, 20);
         long lastRevision = etcd.revision();
 
-        // Nothing is left that remembers the first rebuild.
+        // Erase all local traces of the first rebuild.
         first.terminate();
         loseDisk(first);
         Files.delete(first.stateDirectory().resolve("members.json"));
@@ -200,7 +201,7 @@ final class RebuildIT {
         first.replaceEtcdBinary(createFailingEtcdWithTools());
         first.start();
         Await.until(
-                "its etcd has failed",
+                "etcd has failed",
                 TIMEOUT,
                 () -> first.client().health().node().unit().activeState().matches("failed|inactive"));
         first.restoreEtcdBinary();
@@ -283,7 +284,7 @@ final class RebuildIT {
         third.breakEtcd();
         assertRefusedBy(withOverrides(rebuild(clusterName()), "wal-applied"), "latest-data");
 
-        // As after a power failure, which loses the backend's last batch.
+        // Simulates a power failure that loses the last bbolt commits.
         Files.copy(backup, databaseFile, StandardCopyOption.REPLACE_EXISTING);
         FileTree initialFiles = FileTree.of(first.dataDirectory());
         assertRefusedBy(withOverrides(rebuild(clusterName()), "latest-data"), "wal-applied");
@@ -305,7 +306,7 @@ final class RebuildIT {
         first.kill();
         points.disarm();
 
-        // Without its journal the agent starts etcd, as the rescue timer would.
+        // Without its checkpoint the agent starts etcd, as the rescue timer would.
         Path checkpointFile = first.stateDirectory().resolve("operation.json");
         Path savedCheckpoint = Files.move(checkpointFile, checkpointFile.resolveSibling("aside"));
         first.start();
@@ -318,7 +319,7 @@ final class RebuildIT {
         first.start();
 
         Await.until(
-                "the copy is gone",
+                "the staged copy is removed",
                 TIMEOUT,
                 () -> listFiles(first.dataDirectory()).stream().noneMatch(name -> name.startsWith("restored")));
         assertEquals(List.of("member"), listFiles(first.dataDirectory()));
@@ -328,7 +329,7 @@ final class RebuildIT {
         first.awaitReady();
     }
 
-    /** An agent looks for the restore program beside the etcd that it finds when it starts. */
+    /** The agent searches for etcdctl and etcdutl in the directory of the etcd binary. */
     private Path createFailingEtcdWithTools() throws IOException {
         Path directory = Files.createDirectory(first.stateDirectory().resolveSibling("tools"));
         for (String tool : List.of("etcdctl", "etcdutl")) {
@@ -364,11 +365,11 @@ final class RebuildIT {
         }
     }
 
-    /** Makes a backup on the first node, and returns its name. */
+    /** Takes a backup on the first node and returns its file name. */
     private String backUp() throws AgentException {
         first.client().startBackup(new BackupRequest(false));
         BackupsView view = Await.until(
-                "the backup has ended",
+                "the backup has finished",
                 TIMEOUT,
                 () -> first.client().backups(),
                 backups -> Objects.requireNonNull(backups.task()).state() != OperationState.RUNNING);
@@ -381,13 +382,13 @@ final class RebuildIT {
         awaitHighWaterMark(first);
     }
 
-    /** Waits until the first agent has recorded the index that this member has now. */
+    /** Waits until the first agent has recorded the member's current Raft index. */
     private void awaitHighWaterMark(TestAgent member) {
         long index = extractNumber(
                 "\"raftIndex\":(\\d+)", new Etcdctl(member.endpoint()).run("endpoint", "status", "-w=json"));
         Path file = first.stateDirectory().resolve("high-water.json");
         Await.until(
-                "the mark is recorded",
+                "the high-water mark is recorded",
                 TIMEOUT,
                 () -> extractNumber("(?s)\"cluster\".*?\"index\":\\s*(\\d+)", Files.readString(file)) >= index);
     }
@@ -419,17 +420,15 @@ final class RebuildIT {
                 .withBackup(backup);
     }
 
-    /** The name of the test's cluster, from ETCD_INITIAL_CLUSTER_TOKEN. */
+    /** Returns the value of ETCD_INITIAL_CLUSTER_TOKEN. */
     private String clusterName() {
         return "test-" + first.endpoint().getHost();
     }
 
-    /**
-     * Submits a request, again if necessary: an agent that has just started may still be checking for unfinished work.
-     */
+    /** Retries, because an agent that has just started may still be running crash recovery. */
     private static String submitWithRetry(TestAgent agent, OperationRequest request) {
         return Await.until(
-                agent.name() + " takes the order",
+                agent.name() + " accepts the request",
                 TIMEOUT,
                 () -> agent.submit(request),
                 operationId -> !operationId.isEmpty());

@@ -43,7 +43,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.ExtendWith;
 
-/** Tests how a lost member is replaced in a cluster of three with real agents. */
+/** Tests replacing a failed member of a three-member cluster, with real agents. */
 @ExtendWith(SharedClusterExtension.class)
 @Timeout(value = 20, unit = TimeUnit.MINUTES)
 final class RecoverIT {
@@ -52,7 +52,7 @@ final class RecoverIT {
     private static final OperationRequest RECOVER =
             OperationRequest.of(OperationKind.RECOVER).withReason("a test").withSettleSeconds(0.2);
 
-    /** For a member that is down although its data is good. */
+    /** Replaces a member whose data is intact. */
     private static final OperationRequest FORCED_RECOVER = RECOVER.withOverrides(List.of("data-unusable"));
 
     private static final AgentProgram FAULT_INJECTING = FaultInjectingAgent.PROGRAM;
@@ -75,7 +75,7 @@ final class RecoverIT {
         assertEquals(1, hashes().size());
     }
 
-    /** For instance because its disk is to be replaced. */
+    /** A typical case is a planned disk replacement. */
     @Test
     void recover_stoppedMemberUnderLoad_keepsOldData() throws Exception {
         String oldMemberId = memberId();
@@ -136,8 +136,8 @@ final class RecoverIT {
     }
 
     /**
-     * The agent is killed twice: at the point of no return, and before the data is moved. By then etcd must have its
-     * settings for the join, because without them an etcd without data would found its own cluster.
+     * The agent is killed at the point of no return, and again before the data is moved. The join settings must be in
+     * place by then, or an etcd without data would bootstrap a new cluster.
      */
     @Test
     void recover_removedMemberAndAgentKilledTwice_resumes() throws Exception {
@@ -156,7 +156,7 @@ final class RecoverIT {
         target.start(FAULT_INJECTING);
         points.awaitReached();
         assertTrue(Files.exists(target.dataDirectory().resolve("member")));
-        assertTrue(Files.size(target.stateDirectory().resolve("etcd.join")) > 0, "etcd is not told how to join");
+        assertTrue(Files.size(target.stateDirectory().resolve("etcd.join")) > 0, "the join settings are missing");
         target.kill();
         points.disarm();
         restartAndAwaitRecovery();
@@ -165,7 +165,7 @@ final class RecoverIT {
         assertEquals(movedCount + 1, movedDataDirectories().size());
     }
 
-    /** etcd accepts its settings, or a recovery would be refused, but exits whenever it is started on its data. */
+    /** Installs an etcd that passes the preflight check, but exits when it is started on the member's data. */
     private void breakEtcd() throws IOException {
         Path program = Files.writeString(
                 target.dataDirectory().resolveSibling("failing-etcd"),
@@ -176,7 +176,7 @@ final class RecoverIT {
         target.destroyEtcd();
     }
 
-    /** The agent, which has fault points, begins a recovery and is killed at this point. */
+    /** Starts a recovery and kills the agent at the given fault point. */
     private void recoverAndKillAt(String point) {
         points.arm(point);
         submitWithRetry(FORCED_RECOVER);
@@ -186,7 +186,6 @@ final class RecoverIT {
         points.disarm();
     }
 
-    /** Restarts the agent, and waits until it has finished the recovery. */
     private void restartAndAwaitRecovery() {
         target.start();
         target.awaitResponding();
@@ -200,8 +199,8 @@ final class RecoverIT {
     }
 
     /**
-     * Uses the same broken member again and again, which works because nothing is changed. In the end somebody starts
-     * it by hand.
+     * Reuses the same failed member for each fault point, which works because nothing is changed. Finally the member is
+     * started manually.
      */
     @Test
     @Tag("long")
@@ -233,11 +232,11 @@ final class RecoverIT {
 
         assertEquals(members, members());
         assertEquals(movedCount, movedDataDirectories().size());
-        // An agent knows the log only of an etcd that an agent has started, and the next test needs it.
+        // The next test needs the invocation log, which is available only if the agent started etcd.
         target.runToSuccess(OperationKind.RESTART);
     }
 
-    /** Starts etcd with the agent's mark in its environment, so the agent will take it for its own. */
+    /** Starts etcd with the marker in its environment, so that the agent recognizes the process. */
     private void startEtcdManually() throws IOException {
         Commands.run(List.of(
                 "sh",
@@ -246,13 +245,11 @@ final class RecoverIT {
                 "sh",
                 target.dataDirectory().resolveSibling("etcd").toString(),
                 target.stateDirectory().toRealPath().toString()));
-        Await.until("it reads through a quorum", TIMEOUT, () -> new Etcdctl(target.endpoint()).revision() > 0);
+        Await.until(
+                "the member serves linearizable reads", TIMEOUT, () -> new Etcdctl(target.endpoint()).revision() > 0);
     }
 
-    /**
-     * Each process of the agent continues where the previous one ended. In between, somebody removes the new member,
-     * too.
-     */
+    /** Each agent process resumes where the previous one was killed. The new member is also removed externally once. */
     @Test
     @Tag("long")
     void recover_agentKilledAfterRemoval_resumesInEachPhase() throws Exception {
@@ -288,7 +285,7 @@ final class RecoverIT {
         restartAndAwaitRecovery();
 
         assertFalse(List.of(oldMemberId, removedId).contains(memberId()));
-        assertEquals(movedCount + 2, movedDataDirectories().size(), "the data of both is kept");
+        assertEquals(movedCount + 2, movedDataDirectories().size(), "the data of both replaced members must be kept");
     }
 
     @Test
@@ -297,21 +294,21 @@ final class RecoverIT {
         Etcdctl leader = new Etcdctl(agents.leader().endpoint());
         leader.run("put", "/changed", MARKER_VALUE);
         removeMember(memberId());
-        Await.until("its etcd has ended", TIMEOUT, () -> target.etcd().isEmpty());
+        Await.until("etcd has exited", TIMEOUT, () -> target.etcd().isEmpty());
         points.arm("compare.after");
         String operationId = submitWithRetry(RECOVER);
         points.awaitReached();
         Path databaseFile = target.dataDirectory().resolve("member/snap/db");
-        Await.until("its etcd has written the value to its disk", TIMEOUT, () -> countMarkers(databaseFile) > 0);
-        // While etcd writes, the value can move to another page between the search and the change.
-        Await.until("no copy on its disk is as it was", TIMEOUT, () -> {
+        Await.until("the value is in the database file", TIMEOUT, () -> countMarkers(databaseFile) > 0);
+        // etcd can move the value to another page between the search and the overwrite.
+        Await.until("all copies of the value are corrupted", TIMEOUT, () -> {
             corruptMarkers(databaseFile);
             return countMarkers(databaseFile) == 0;
         });
         points.disarm();
 
         Await.until(
-                "it says so",
+                "the mismatch is reported",
                 TIMEOUT,
                 () -> target.client().operation(operationId).message(),
                 message ->
@@ -325,9 +322,9 @@ final class RecoverIT {
         assertTrue(result.message().contains("differs from that of the others"), result.message());
         agents.awaitIdle();
         // Only an old revision differs, and compaction removes that on every member.
-        leader.run("put", "/changed", "anew");
+        leader.run("put", "/changed", "new value");
         leader.run("compact", String.valueOf(leader.revision()));
-        Await.until("all have the same again", TIMEOUT, () -> hashes().size() == 1);
+        Await.until("the hashes match", TIMEOUT, () -> hashes().size() == 1);
     }
 
     private static int countMarkers(Path databaseFile) throws IOException {
@@ -335,7 +332,7 @@ final class RecoverIT {
         return (bytes.length() - bytes.replace(MARKER_VALUE, "").length()) / MARKER_VALUE.length();
     }
 
-    /** The pages of a backend file have no checksums, and etcd reads them by a map of the file. */
+    /** Takes effect while etcd runs, because bbolt maps the file into memory and has no page checksums. */
     private static void corruptMarkers(Path databaseFile) throws IOException {
         String bytes = Files.readString(databaseFile, StandardCharsets.ISO_8859_1);
         try (FileChannel file = FileChannel.open(databaseFile, StandardOpenOption.WRITE)) {
@@ -347,12 +344,10 @@ final class RecoverIT {
         }
     }
 
-    /**
-     * Submits a recovery, again if necessary: an agent that has just started may still be checking for unfinished work.
-     */
+    /** Retries, because an agent that has just started may still be running crash recovery. */
     private String submitWithRetry(OperationRequest request) {
         return Await.until(
-                target.name() + " takes the order",
+                target.name() + " accepts the request",
                 TIMEOUT,
                 () -> target.submit(request),
                 operationId -> !operationId.isEmpty());
@@ -362,7 +357,6 @@ final class RecoverIT {
         new Etcdctl(agents.leader().endpoint()).removeMember(id, TIMEOUT);
     }
 
-    /** The old data that recoveries of the member have moved aside. */
     private List<Path> movedDataDirectories() throws IOException {
         try (Stream<Path> files = Files.list(target.dataDirectory())) {
             return files.filter(file -> file.getFileName().toString().startsWith("member.removed-"))
@@ -370,7 +364,6 @@ final class RecoverIT {
         }
     }
 
-    /** The member list of a live member. */
     private List<String> members() {
         return new Etcdctl(agents.leader().endpoint())
                 .run("member", "list")
@@ -382,9 +375,9 @@ final class RecoverIT {
     private Set<String> hashes() {
         String revision = String.valueOf(new Etcdctl(agents.leader().endpoint()).revision());
         return agents.all().stream()
-                // A member that is slightly behind the leader refuses a revision that it does not have yet.
+                // A lagging follower rejects a revision that it has not applied yet.
                 .map(agent -> Await.until(
-                                agent.name() + " has come to revision " + revision,
+                                agent.name() + " has reached revision " + revision,
                                 TIMEOUT,
                                 () -> new Etcdctl(agent.endpoint())
                                         .run("endpoint", "hashkv", "--rev=" + revision, "--write-out=json"),

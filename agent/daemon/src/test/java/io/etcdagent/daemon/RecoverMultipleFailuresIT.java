@@ -30,7 +30,7 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
-/** Lost or foreign data, and a second problem: following the diagnosis must end in a healthy cluster. */
+/** Tests that following the diagnosis restores a healthy cluster when data loss coincides with a second failure. */
 @Tag("long")
 @Timeout(value = 10, unit = TimeUnit.MINUTES)
 final class RecoverMultipleFailuresIT {
@@ -48,7 +48,8 @@ final class RecoverMultipleFailuresIT {
             List<TestAgent> failedAgents = agents.followers().subList(0, 2);
             failedAgents.forEach(RecoverMultipleFailuresIT::loseDisk);
 
-            // Before 3.5.30 and 3.6.11, this ends after the removal, and continues once the other one is replaced.
+            // Before etcd 3.5.30 and 3.6.11, this stops after the removal and resumes once the other member is
+            // replaced.
             recover(failedAgents.get(0));
             assertNull(leader.client().lock().disruption());
             failedAgents.get(0).kill();
@@ -128,16 +129,19 @@ final class RecoverMultipleFailuresIT {
             loseDisk(learner);
             etcdctl.removeMember(member[0], TIMEOUT);
             Await.until(
-                    "it is added",
+                    "the learner is added",
                     TIMEOUT,
                     () -> etcdctl.run("member", "add", learner.name(), "--learner", "--peer-urls=" + member[3])
                             .contains("added"));
             Files.writeString(learner.stateDirectory().resolve("etcd.join"), "ETCD_INITIAL_CLUSTER_STATE=existing\n");
             learner.start();
             String oldEntry = Await.until(
-                    "it has joined", TIMEOUT, () -> memberListEntry(learner, etcdctl), line -> !line.isEmpty());
+                    "the learner has joined",
+                    TIMEOUT,
+                    () -> memberListEntry(learner, etcdctl),
+                    line -> !line.isEmpty());
             Await.until(
-                    "its agent knows it",
+                    "the agent has observed the learner",
                     TIMEOUT,
                     () -> oldEntry.startsWith(learner.client().diagnosis().memberId()));
             loseDisk(learner);
@@ -158,7 +162,7 @@ final class RecoverMultipleFailuresIT {
             TestAgent strayAgent = agents.followers().get(0);
             agents.recreateCluster(strayAgent);
             Await.until(
-                    "it has a WAL",
+                    "the WAL exists",
                     TIMEOUT,
                     () -> Files.exists(strayAgent.dataDirectory().resolve("member/wal")));
             strayAgent.destroyEtcd();
@@ -166,7 +170,10 @@ final class RecoverMultipleFailuresIT {
             assertEquals(
                     "stray-member",
                     strayAgent.client().diagnosis().findings().get(0).id());
-            assertThrows(AgentException.class, () -> strayAgent.submit(RECOVER), "its writes are lost only on request");
+            assertThrows(
+                    AgentException.class,
+                    () -> strayAgent.submit(RECOVER),
+                    "discarding its writes must require an override");
             OperationView recoverResult = strayAgent.awaitResult(
                     strayAgent.submit(RECOVER.withReason("stray").withOverrides(List.of("data-unusable"))));
 
@@ -175,7 +182,7 @@ final class RecoverMultipleFailuresIT {
         }
     }
 
-    /** The member's line in the member list; empty until it has joined. */
+    /** Returns the member's line in {@code etcdctl member list}, or an empty string if it has not joined. */
     private static String memberListEntry(TestAgent agent, Etcdctl etcdctl) {
         return etcdctl.run("member", "list")
                 .lines()
@@ -191,8 +198,8 @@ final class RecoverMultipleFailuresIT {
 
     /** Retries until the request is accepted, because an agent may not have noticed a change yet. */
     private static OperationView recover(TestAgent agent) throws Exception {
-        return agent.awaitResult(
-                Await.until(agent.name() + " accepts", TIMEOUT, () -> agent.submit(RECOVER), id -> !id.isEmpty()));
+        return agent.awaitResult(Await.until(
+                agent.name() + " accepts the request", TIMEOUT, () -> agent.submit(RECOVER), id -> !id.isEmpty()));
     }
 
     private static void awaitVoters(Etcdctl etcdctl, int count) {

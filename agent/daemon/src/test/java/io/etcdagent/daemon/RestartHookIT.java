@@ -25,7 +25,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Tests the operator's steps between stop and start, with real scripts, agents and members. */
+/** Tests restart hooks with real scripts, agents and members. */
 @ExtendWith(SharedClusterExtension.class)
 final class RestartHookIT {
 
@@ -55,7 +55,7 @@ final class RestartHookIT {
         String operationId = agent.client().operations().operations().get(0).id();
         assertTrue(agent.follow(operationId).stream()
                 .anyMatch(event -> event.operation().message().equals("reseed: working")));
-        // The step itself checks whether etcd answers.
+        // The repaired hook verifies that etcd is down while it runs.
         Commands.writeScript(
                 hook, "curl -fsS -m 2 " + agent.endpoint() + "/health || touch '" + directory + "/was-down'");
         agents.leader().client().resumeRollout(new RolloutChangeRequest(rollout.id(), "repaired"));

@@ -26,7 +26,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.api.function.Executable;
 
-/** Tests how a member is restarted, and when a restart is refused. */
+/** Tests restarts of a single member with real agents. */
 @ExtendWith(SharedClusterExtension.class)
 final class RestartIT {
 
@@ -64,7 +64,7 @@ final class RestartIT {
                         .toList());
     }
 
-    /** The gates were open, and the agent is about to stop etcd. */
+    /** The peer fails after the gates have passed, just before the agent would stop etcd. */
     @Test
     void restart_peerFailsBeforeRecheck_refusesAllOperations(TestAgents agents, OutageObserver observer)
             throws Exception {

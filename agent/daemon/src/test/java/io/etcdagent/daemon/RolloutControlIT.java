@@ -40,18 +40,17 @@ import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.api.function.Executable;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Tests how operators pause, resume and abort a running rollout from any node. */
+/** Tests pausing, resuming and aborting a rollout from any node. */
 @ExtendWith(SharedClusterExtension.class)
 final class RolloutControlIT {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(60);
 
-    /** By default a member has five minutes to come back. */
     private static final Map<String, String> SHORT_VERIFY_TIMEOUT = Map.of("ETCD_AGENT_VERIFY_TIMEOUT", "2");
 
     private final TestAgents agents;
 
-    /** The agents, in the order of their members' turns. */
+    /** The agents, in rollout order. */
     private TestAgent first;
 
     private TestAgent second;
@@ -78,16 +77,16 @@ final class RolloutControlIT {
         RolloutTracker rollout = RolloutTracker.restart(agents, second, first);
         points.awaitReached();
         try (LogCapture log = LogCapture.of("io.etcdagent.daemon.rollout.RolloutWorker")) {
-            second.client().pauseRollout(change("lunch"));
+            second.client().pauseRollout(change("change freeze"));
             Await.until(
-                    "the operation is given up",
+                    "the operation is canceled",
                     TIMEOUT,
                     log::lines,
                     lines -> lines.toString().contains("rollout " + rollout.id() + " is paused: operation"));
         }
         points.disarm();
         RolloutMemberView member =
-                rollout.await("its member waits again", first, view -> view.state() == RolloutMemberState.PENDING);
+                rollout.await("the member is pending again", first, view -> view.state() == RolloutMemberState.PENDING);
         assertTrue(member.message().contains("had not been stopped yet"), member.message());
 
         agents.all().forEach(TestAgent::restart);
@@ -103,7 +102,7 @@ final class RolloutControlIT {
         assertTrue(isPausedByOperator(rollout.fetch()));
         assertEquals(List.of(), observer.outages());
 
-        last.client().resumeRollout(change("done with lunch"));
+        last.client().resumeRollout(change("freeze lifted"));
         rollout.await(RolloutState.SUCCEEDED);
         assertEquals(List.of(first.name()), observer.stoppedMembers());
     }
@@ -114,7 +113,7 @@ final class RolloutControlIT {
         }
         RolloutPause pause = view.pause();
         return view.state() == RolloutState.PAUSED
-                && pause.reason().equals("lunch")
+                && pause.reason().equals("change freeze")
                 && !pause.pausedBy().isEmpty();
     }
 
@@ -131,12 +130,12 @@ final class RolloutControlIT {
         last.client().pauseRollout(change(null));
         assertRefused(() -> second.startRollout(secondRequest), "etcd-agentctl rollout abort");
         points.disarm();
-        rollout.await("the one that was down is back", first, view -> view.state() == RolloutMemberState.SUCCEEDED);
+        rollout.await("the stopped member is back", first, view -> view.state() == RolloutMemberState.SUCCEEDED);
         assertEquals(RolloutState.PAUSED, rollout.fetch().state());
-        RolloutView aborted = second.client().abortRollout(change("not today"));
+        RolloutView aborted = second.client().abortRollout(change("postponed"));
 
         assertEquals(RolloutState.ABORTED, aborted.state());
-        assertTrue(aborted.message().contains("not today"), aborted.message());
+        assertTrue(aborted.message().contains("postponed"), aborted.message());
         assertRefused(() -> first.client().resumeRollout(change(null)), "was aborted");
         assertEquals(List.of(first.name()), observer.stoppedMembers());
     }

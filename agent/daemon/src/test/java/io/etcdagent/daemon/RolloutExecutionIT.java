@@ -28,7 +28,7 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
 
-/** Tests that the agents carry out a rollout by themselves, whatever happens to the cluster meanwhile. */
+/** Tests that the agents complete a rollout on their own while the cluster changes. */
 @ExtendWith(SharedClusterExtension.class)
 final class RolloutExecutionIT {
 
@@ -36,13 +36,13 @@ final class RolloutExecutionIT {
 
     private final TestAgents agents;
 
-    /** The agents, in the order of their members' turns. */
+    /** The agents, in rollout order. */
     private TestAgent first;
 
     private TestAgent second;
     private TestAgent last;
 
-    /** Those of the first agent. */
+    /** The fault points of the first agent. */
     private FaultPoints points;
 
     private OutageObserver observer;
@@ -78,9 +78,10 @@ final class RolloutExecutionIT {
             }
             return second.isLeader();
         });
-        // Only then does the rollout continue, so that the new order decides and not the original one.
+        // Resume only after the plan has changed, so that the rollout follows the new order.
         rollout.await(
-                "the leader is put last", view -> view.members().get(2).name().equals(second.name()));
+                "the new leader is last in the plan",
+                view -> view.members().get(2).name().equals(second.name()));
         points.disarm();
 
         rollout.await(RolloutState.SUCCEEDED);
@@ -100,7 +101,7 @@ final class RolloutExecutionIT {
         return metrics.value("etcd_agent_operations_total", "kind", "restart", "outcome", "succeeded");
     }
 
-    /** Restarts the first member, and holds its agent after it has found all gates open. */
+    /** Starts a rollout of the first member, and suspends its agent after all gates have passed. */
     private RolloutTracker startRolloutAndHoldAfterGates() throws Exception {
         points.arm("check.after");
         RolloutTracker rollout = RolloutTracker.restart(agents, last, first);
@@ -111,7 +112,7 @@ final class RolloutExecutionIT {
     @Test
     void rollout_peerStaysDown_pausesWithGateAndMemberName() throws Exception {
         first.terminate();
-        first.start(Map.of("PATIENCE_SECONDS", "1"));
+        first.start(Map.of("GATE_TIMEOUT_SECONDS", "1"));
         agents.awaitHealthy();
         RolloutTracker rollout = startRolloutAndHoldAfterGates();
         second.killEtcd(observer);
@@ -127,7 +128,7 @@ final class RolloutExecutionIT {
                 isBlockedBy("others-healthy", failedMember),
                 failedMember.gates().toString());
         assertEquals(List.of(), observer.stoppedMembers());
-        last.client().abortRollout(new RolloutChangeRequest(rollout.id(), "the test is over"));
+        last.client().abortRollout(new RolloutChangeRequest(rollout.id(), "cleanup"));
         second.runToSuccess(OperationKind.START);
         first.restart();
     }
@@ -141,13 +142,13 @@ final class RolloutExecutionIT {
         points.arm("queue.after");
         RolloutTracker rollout = RolloutTracker.restart(agents, second, first);
         points.awaitReached();
-        // As an operator's "etcdctl lock" does.
+        // Takes the lock as "etcdctl lock" does.
         Etcdctl etcdctl = new Etcdctl(last.endpoint());
         String lease = etcdctl.run("lease", "grant", "300").split(" ", 3)[1];
         etcdctl.run("put", "--lease=" + lease, "/etcd-agent/lock/restart/" + lease, "");
         points.disarm();
         rollout.await(
-                "it waits for the operator",
+                "the member waits for the lock",
                 first,
                 member -> member.message().contains("waiting for the restart lock, 1 ahead in the queue: "));
         assertEquals(
@@ -161,7 +162,7 @@ final class RolloutExecutionIT {
         first.start();
 
         Await.until(
-                "the agent's next life waits for the operator, too",
+                "the restarted agent waits for the lock",
                 TIMEOUT,
                 () -> first.client().operations().operations().get(0),
                 newLeaderId -> newLeaderId.state() == OperationState.RUNNING
@@ -179,12 +180,12 @@ final class RolloutExecutionIT {
         Etcdctl etcdctl = new Etcdctl(last.endpoint());
         String learnerId = etcdctl.addLearner("newcomer", "http://127.0.0.9:2380", TIMEOUT);
         rollout.await(
-                "it is noted",
+                "the rollout notes the new member",
                 view -> view.notes().stream()
                         .anyMatch(note -> note.contains(learnerId) && note.contains("is left alone")));
         points.disarm();
 
-        rollout.await("the gate is shown", first, member -> isBlockedBy("no-learner-joining", member));
+        rollout.await("the failed gate is reported", first, member -> isBlockedBy("no-learner-joining", member));
         assertEquals(List.of(), observer.stoppedMembers());
         etcdctl.removeMember(learnerId, TIMEOUT);
 

@@ -20,7 +20,7 @@ import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
 
-/** Tests what a rollout would do, and when it does not start. */
+/** Tests dry runs of rollouts, and the conditions under which a rollout is refused. */
 @ExtendWith(SharedClusterExtension.class)
 final class RolloutPlanningIT {
 
@@ -81,7 +81,7 @@ final class RolloutPlanningIT {
 
         AgentProblemException refusal =
                 assertThrows(AgentProblemException.class, () -> agents.get(0).startRollout(request(null, false)));
-        // As right after all agents were installed.
+        // The request must wait for an agent that has just started, as after a fresh installation.
         missingAgent.start();
         RolloutView plan = agents.get(0).startRollout(request(null, true));
 

@@ -25,32 +25,32 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
-/** Tests that repeated rollouts do not leave behind more and more. */
+/** Tests that repeated rollouts do not leak resources. */
 @Tag("long")
 @Timeout(value = 20, unit = TimeUnit.MINUTES)
 final class RolloutResourceLeakIT {
 
-    /** The number of rollouts that are kept. After that, each new one replaces an old one. */
+    /** The number of finished rollouts that are retained in etcd. */
     private static final int HISTORY_SIZE = 10;
 
     private static final int MEMBER_COUNT = 3;
 
-    /** A rollout that has nothing to do and ends at once. */
+    /** A rollout that skips all members and finishes immediately. */
     private static final RolloutRequest EMPTY_ROLLOUT =
             RolloutRequest.defaults().withReason("a test").withIfVersionOlderThan("3.0.0");
 
     private static final RolloutRequest FULL_ROLLOUT =
             RolloutRequest.of(RolloutKind.RESTART).withReason("a test").withSettleSeconds(0.0);
 
-    /** Threads of bounded pools and of the JVM, which come and go. */
+    /** Pool and JVM threads that are created and terminated on demand. */
     private static final Pattern TRANSIENT_THREADS = Pattern.compile("ask-|worker-|process reaper|C[12] Compiler");
 
-    /** The memory that the last operations and connections may still use. */
+    /** Allows for memory still held by recent operations and connections. */
     private static final long HEAP_TOLERANCE_KB = 2048;
 
     private static final Pattern HEAP_USED = Pattern.compile("used (\\d+)K");
 
-    /** What an agent uses after a garbage collection: the names of its permanent threads, and its heap. */
+    /** The permanent threads of an agent, and its heap usage after a full GC. */
     private record Footprint(String agent, List<String> threads, long heapKb) {
 
         static Footprint of(TestAgent agent) throws Exception {
@@ -75,7 +75,7 @@ final class RolloutResourceLeakIT {
             try {
                 return Files.readString(task.resolve("comm")).strip();
             } catch (IOException e) {
-                return "ended";
+                return "exited";
             }
         }
 
@@ -91,7 +91,7 @@ final class RolloutResourceLeakIT {
         try (TestAgents agents = TestAgents.start(AgentsSetup.of(MEMBER_COUNT))) {
             Etcdctl etcdctl = new Etcdctl(agents.get(0).endpoint());
             runRollouts(agents, HISTORY_SIZE, EMPTY_ROLLOUT);
-            // After this, all threads are started and all classes are loaded.
+            // Warm-up: starts all threads and loads all classes.
             runRollouts(agents, 3, FULL_ROLLOUT);
             List<Footprint> before = footprints(agents);
             int leases = etcdctl.leases().size();
@@ -117,7 +117,7 @@ final class RolloutResourceLeakIT {
         }
     }
 
-    /** The number of keys, without those that say how far each member's log reaches, which are written at any time. */
+    /** Excludes the high-water marks, which can be written at any time. */
     private static long countKeys(Etcdctl etcdctl) {
         return etcdctl.keys("/etcd-agent/").stream()
                 .filter(key -> !key.startsWith("/etcd-agent/high-water/"))

@@ -20,7 +20,7 @@ import java.time.Duration;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
-/** Tests the preflight in whole operations, with real agents and members. */
+/** Tests the verification after a start, with real agents and members. */
 @Tag("long")
 final class StartVerificationIT {
 
@@ -30,7 +30,7 @@ final class StartVerificationIT {
         return OperationRequest.of(kind).withReason("a test").withSettleSeconds(0.0);
     }
 
-    /** A cluster of one has nobody to compare with but its own state before the stop. */
+    /** A single member has no peers to compare with, only its own state before the stop. */
     @Test
     void restart_hookRestoresOlderData_failsVerification() throws Exception {
         try (TestAgents agents = TestAgents.start(AgentsSetup.of(1))) {

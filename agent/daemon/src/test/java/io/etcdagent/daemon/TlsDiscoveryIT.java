@@ -34,7 +34,7 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Tests an agent that only knows where etcd's settings are. The files are laid out as Kubespray does it. */
+/** Tests that the agent discovers its TLS settings from etcd's configuration, using Kubespray's file layout. */
 class TlsDiscoveryIT {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(60);
@@ -84,11 +84,11 @@ class TlsDiscoveryIT {
     void tearDown() {
         processes.forEach(Process::destroyForcibly);
         etcd().ifPresent(ProcessHandle::destroyForcibly);
-        Await.until("etcd is gone", TIMEOUT, () -> etcd().isEmpty());
+        Await.until("etcd has exited", TIMEOUT, () -> etcd().isEmpty());
         addresses.close();
     }
 
-    /** The agent's own etcd, found by the link to its program, which no other process uses. */
+    /** Finds the agent's etcd process by the marker in its environment. */
     private Optional<ProcessHandle> etcd() {
         String marker = "RUN_BY_ETCD_AGENT_IN=" + stateDirectory;
         return ProcessHandle.allProcesses()
@@ -107,10 +107,7 @@ class TlsDiscoveryIT {
         return addresses.address(1) + ":2391";
     }
 
-    /**
-     * Starts an agent for which file modes matter: not as root with all capabilities, but as the restricted root of
-     * Kubespray's agent.
-     */
+    /** Starts an agent that is subject to file permissions even as root, like the agent on a Kubespray host. */
     private Process startUnprivileged(String... arguments) throws IOException {
         ProcessBuilder agent = AgentProcesses.builder(ChildProcessMain.class);
         agent.command().addAll(List.of(arguments));
@@ -152,7 +149,7 @@ class TlsDiscoveryIT {
     void start_noTlsSettings_connectsWithEtcdCertificates() throws Exception {
         start(AgentProcesses.builder(ChildProcessMain.class));
         Await.until(
-                "the agent speaks with its etcd",
+                "the node is healthy",
                 TIMEOUT,
                 this::health,
                 report -> report.node().verdict() == Verdict.HEALTHY);
@@ -192,15 +189,15 @@ class TlsDiscoveryIT {
         start(AgentProcesses.builder(ChildProcessMain.class));
 
         HealthReport report = Await.until(
-                "the agent answers",
+                "the agent reports the mismatch",
                 TIMEOUT,
                 this::health,
                 health -> health.node().reasons().toString().contains("is not the key of the certificate"));
 
         assertEquals(Verdict.UNAVAILABLE, report.node().verdict());
-        // The agent answers a moment before it logs what has to be fixed.
+        // The API starts responding shortly before the configuration problems are logged.
         Await.until(
-                "the log says so",
+                "the mismatch is logged",
                 TIMEOUT,
                 () -> Files.readString(log()),
                 text -> text.contains("There is no TLS connection to etcd until that is fixed"));

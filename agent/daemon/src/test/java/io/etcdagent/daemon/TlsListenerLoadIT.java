@@ -29,20 +29,20 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Tests the agent with the heap size of a release and with many clients over TLS. */
+/** Tests the TLS listener under load, with the heap size of the release build. */
 @Tag("long")
 class TlsListenerLoadIT {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(60);
 
-    /** More than the agent accepts, so that each new connection takes the place of an idle one. */
+    /** Exceeds the connection limit, so that each new connection evicts an idle one. */
     private static final int IDLE_CONNECTIONS = 240;
 
     private static final int BUSY_CONNECTIONS = 60;
     private static final int REQUESTS_PER_CONNECTION = 5;
     private static final int CLIENT_COUNT = 10;
 
-    /** The heap that the launchers allow, everything else that a Java process needs, and what this class path adds. */
+    /** The maximum heap, plus JVM overhead and the test class path. */
     private static final long MAX_RESIDENT_KIB = 180 * 1024;
 
     @Test
@@ -56,7 +56,7 @@ class TlsListenerLoadIT {
         try (TestAgents agents = TestAgents.start(setup)) {
             TestAgent agent = agents.get(0);
             Await.until(
-                    "the listener's certificates are watched",
+                    "the listener's certificates are monitored",
                     TIMEOUT,
                     () -> agent.client().health().checks().toString(),
                     checks -> checks.contains("Next of 2 certificates: " + directory));
@@ -74,7 +74,7 @@ class TlsListenerLoadIT {
             List<Closeable> idleConnections = new ArrayList<>();
             try {
                 for (int i = 0; i < IDLE_CONNECTIONS; i++) {
-                    // Every fourth client never sends anything. With more of them, all others would wait for ten
+                    // Every fourth client never starts its handshake. More of them would delay all other clients by ten
                     // seconds.
                     idleConnections.add(
                             i % 4 == 0
@@ -97,9 +97,9 @@ class TlsListenerLoadIT {
             }
 
             Duration latency = maxLatency.get();
-            assertTrue(latency.compareTo(Duration.ofSeconds(45)) < 0, "the socket answered after " + latency);
+            assertTrue(latency.compareTo(Duration.ofSeconds(45)) < 0, "control socket latency: " + latency);
             long residentKib = LimitedHeapAgent.memoryKib(agent, "VmHWM");
-            assertTrue(residentKib < MAX_RESIDENT_KIB, residentKib + " KiB were resident");
+            assertTrue(residentKib < MAX_RESIDENT_KIB, residentKib + " KiB peak RSS");
             assertFalse(agent.log().contains("Exception"), agent.log());
         } finally {
             executor.shutdownNow();
@@ -117,7 +117,6 @@ class TlsListenerLoadIT {
         return maxLatency;
     }
 
-    /** Connects a client, and waits for one answer. */
     private static TlsClient connectAndRequest(InetSocketAddress address, SSLContext sslContext) throws IOException {
         TlsClient client = TlsClient.connect(address, sslContext);
         try {
@@ -129,18 +128,17 @@ class TlsListenerLoadIT {
         }
     }
 
-    /** Requests the agent's health, and then something that marks the end of that answer. */
+    /** Pipelines a /livez request behind the health request, to detect the end of the health response. */
     private static void requestHealth(TlsClient client) throws IOException {
         String responses = client.send(TlsClient.get("/v1/health") + TlsClient.get("/livez"))
                 .readUntil("ok\n");
         assertTrue(responses.startsWith("HTTP/1.1 200 "), responses);
     }
 
-    /** Sends requests on one connection for as long as the agent keeps it open. */
     private static boolean sendRequests(InetSocketAddress address, SSLContext sslContext) throws IOException {
-        // While there are too many handshakes, a slow client can lose its place. It connects again, as controllers do.
+        // A slow client can be evicted while too many handshakes are pending. It reconnects, as a controller would.
         try (TlsClient client = Await.until(
-                "there is a place", TIMEOUT, () -> connectAndRequest(address, sslContext), ignored -> true)) {
+                "the connection is accepted", TIMEOUT, () -> connectAndRequest(address, sslContext), ignored -> true)) {
             for (int sent = 1; sent < REQUESTS_PER_CONNECTION; sent++) {
                 requestHealth(client);
             }

@@ -153,7 +153,7 @@ public class BackupFiles {
                             "a backup of " + FileSize.format(bytes) + " would leave less than a tenth of the disk of "
                                     + directory + " free (" + FileSize.format(free)
                                     + " is free now); free some space, set ETCD_AGENT_BACKUP_DIR to another disk, or keep fewer"
-                                    + " backups (ETCD_AGENT_BACKUP_KEEP)");
+                                    + " backups (ETCD_AGENT_BACKUP_RETENTION)");
         } catch (IOException e) {
             return Optional.of(describeUnusableDirectory(e.toString()));
         }

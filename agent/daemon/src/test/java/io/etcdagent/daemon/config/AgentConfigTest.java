@@ -128,10 +128,10 @@ class AgentConfigTest {
         environment.put("ETCD_AGENT_UNIT", "etcd@main.service");
         environment.put("ETCD_AGENT_HEALTH_INTERVAL", "1");
         environment.put("ETCD_AGENT_VERIFY_TIMEOUT", "86400");
-        environment.put("ETCD_AGENT_BETWEEN_TIMEOUT", "30");
-        environment.put("ETCD_AGENT_BACKUP_EVERY", "6h");
+        environment.put("ETCD_AGENT_HOOK_TIMEOUT", "30");
+        environment.put("ETCD_AGENT_BACKUP_INTERVAL", "6h");
         environment.put("ETCD_AGENT_BACKUP_DIR", "/b");
-        environment.put("ETCD_AGENT_BACKUP_KEEP", "10, 90m");
+        environment.put("ETCD_AGENT_BACKUP_RETENTION", "10, 90m");
         environment.put("ETCD_AGENT_LISTEN", "10.0.0.1:2390");
         environment.put("ETCD_AGENT_LISTEN_CERT", "/pki/server.pem");
         environment.put("ETCD_AGENT_LISTEN_KEY", "/pki/server-key.pem");
@@ -251,7 +251,7 @@ class AgentConfigTest {
         Set<Setting> covered = EnumSet.noneOf(Setting.class);
         invalidValues().map(InvalidValues::setting).forEach(covered::add);
 
-        // Any text may be the name of a user.
+        // Any string is a valid user name.
         assertEquals(EnumSet.complementOf(EnumSet.of(Setting.ETCD_USER)), covered);
     }
 

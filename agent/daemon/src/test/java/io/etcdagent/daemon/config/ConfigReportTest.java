@@ -27,8 +27,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /**
- * Tests the report about a configuration with real files. {@code ConfigWarningsTest} covers the problems of single
- * certificates.
+ * Tests {@link ConfigReport} with real files. {@code ConfigWarningsTest} covers the checks of individual certificates.
  */
 class ConfigReportTest {
 
@@ -78,8 +77,6 @@ class ConfigReportTest {
         assertTrue(problems.get(0).describe().contains(expectedText), problems::toString);
     }
 
-    // --- The TLS listener ---
-
     @Test
     void listener_validFiles_hasNoProblems() {
         assertEquals(List.of(), report().problems());
@@ -120,8 +117,6 @@ class ConfigReportTest {
         assertEquals(List.of(), report().problems());
     }
 
-    // --- The member ---
-
     /** Some setups, such as that of apache/apisix, have one CA for servers and another one for clients. */
     @Test
     void member_certificateNotSignedByCa_isBlocking() {
@@ -153,7 +148,7 @@ class ConfigReportTest {
                         .member(),
                 Optional.empty(),
                 false,
-                List.of(ConfigProblem.blocking("a file cannot be read", "let it be read")));
+                List.of(ConfigProblem.blocking("a file cannot be read", "Fix its permissions")));
     }
 
     @Test
@@ -195,7 +190,7 @@ class ConfigReportTest {
                 "ETCD_AGENT_UNIT +etcd.service +default",
                 "etcd: name +node1 +name in /etc/default/etcd",
                 "etcd: initial cluster state +new +etcd's default",
-                "PROBLEM  a file cannot be read. let it be read")) {
+                "PROBLEM  a file cannot be read. Fix its permissions")) {
             assertTrue(lines.stream().anyMatch(line -> line.matches(pattern)), () -> pattern + " in " + lines);
         }
     }

@@ -10,12 +10,12 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 
-/** The result of a discovery that found a running member and no problems. */
+/** Creates discovery results for a running member without problems. */
 final class DiscoveryFixture {
 
     private DiscoveryFixture() {}
 
-    /** @param certificate the client certificate; its key is in the same directory */
+    /** Returns a result in which the client key, if any, is next to {@code certificate}. */
     static EtcdDiscovery.DiscoveryResult runningMember(
             String endpoint, Optional<String> ca, Optional<String> certificate) {
         EtcdSettings settings = EtcdSettings.of(

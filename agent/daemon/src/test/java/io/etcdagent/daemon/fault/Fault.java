@@ -8,15 +8,12 @@ import java.util.List;
 import java.util.Locale;
 import java.util.Optional;
 
-/** What happens to an agent, its member or the cluster while a restart is held at a point. */
+/** A fault that is injected while a restart is suspended at an {@link InjectionPoint}. */
 enum Fault {
 
-    /**
-     * The agent is killed, and stays dead until its lease has expired. Then only the record keeps the others from
-     * stopping members.
-     */
+    /** The agent is killed and its lease expires, so only the disruption record blocks other restarts. */
     AGENT_KILLED {
-        /** An agent that comes back does not continue the operation. It only starts what is down. */
+        /** A restarted agent does not resume the restart. It only starts etcd if that is down. */
         @Override
         Expectation expectation(InjectionPoint point) {
             return switch (point.stage()) {
@@ -37,8 +34,8 @@ enum Fault {
     },
 
     /**
-     * The agent is frozen until its lease has expired, and continues at the worst moment: while another agent's member
-     * is down, if that agent was able to restart it.
+     * The agent is frozen until its lease expires. If a peer manages to stop its own member meanwhile, the agent is
+     * thawed while that member is down.
      */
     AGENT_FROZEN_PEER_DOWN {
         @Override
@@ -58,12 +55,13 @@ enum Fault {
             peerPoints.arm(InjectionPoint.ETCD_STOP_AFTER.id());
             Optional<FaultScenario.SubmittedOperation> peerRestart = trial.restartPeer();
             peerRestart.ifPresent(operation -> trial.await(
-                    "the rival is as far as it gets", () -> peerPoints.isReached() || operation.isFinishedOrQueued()));
-            // It continues exactly where it was frozen.
+                    "the peer is suspended, finished or queued",
+                    () -> peerPoints.isReached() || operation.isFinishedOrQueued()));
+            // The agent resumes exactly where it was frozen.
             trial.points().disarm();
             trial.target().thaw();
             trial.await(
-                    "the agent that was frozen has done what it does",
+                    "the thawed agent has stopped etcd, finished or queued",
                     () -> trial.operation().isFinishedOrQueued() || !trial.isOriginalEtcdRunning());
             peerPoints.disarm();
             trial.operation().awaitFinished();
@@ -71,7 +69,7 @@ enum Fault {
         }
     },
 
-    /** The agent cannot reach any member, not even its own, until its lease has expired. */
+    /** The agent is partitioned from all members, including its own, until its lease expires. */
     AGENT_PARTITIONED {
         @Override
         Expectation expectation(InjectionPoint point) {
@@ -88,7 +86,7 @@ enum Fault {
             trial.advanceClockPastLease();
             trial.points().disarm();
             trial.await(
-                    "the agent sees that it is cut off",
+                    "the agent detects the partition",
                     () -> !trial.target()
                             .client()
                             .freshHealth()
@@ -102,7 +100,7 @@ enum Fault {
 
     /** The operator cancels the restart while another agent waits for the lock. */
     CANCELED {
-        /** Only where there is something to undo. */
+        /** Applies only where there is something to undo. */
         @Override
         boolean isApplicableAt(InjectionPoint point) {
             return point.isBeforeRecheck() && point.hasDisruptionRecord();
@@ -113,28 +111,28 @@ enum Fault {
             return Expectation.NOT_STOPPED;
         }
 
-        /** The next agent in the queue must not get the lock while the record still exists, or it would be refused. */
+        /** The next agent must not acquire the lock while the record still exists, or its restart would be refused. */
         @Override
         void inject(FaultScenario trial) {
             FaultScenario.SubmittedOperation next = trial.restartPeer().orElseThrow();
             next.awaitFinishedOrQueued();
-            trial.await("the restart is cancelled", () -> {
+            trial.await("the restart is canceled", () -> {
                 trial.target().client().cancelOperation(trial.operation().id());
                 return true;
             });
             trial.points().releaseUntil(trial.point().id().replace("after", "before"));
             trial.points().awaitReached();
-            trial.await("it is known who holds the lock", () -> {
+            trial.await("the lock queue is readable", () -> {
                 trial.require(
                         trial.cluster().isInLockQueue(trial.target()),
-                        "the lock was passed on before the restart that was cancelled was undone");
+                        "the lock was released before the canceled restart was undone");
                 return true;
             });
             trial.points().disarm();
             trial.operation().awaitFinished();
             trial.require(
                     next.awaitFinished().state() == OperationState.SUCCEEDED,
-                    "the next in the queue did not get its turn: " + next.view());
+                    "the queued restart did not succeed: " + next.view());
         }
     },
 
@@ -156,8 +154,8 @@ enum Fault {
         }
 
         /**
-         * An operation that starts etcd must start it again. After any other operation, a crash is left to the
-         * operator.
+         * An operation that is past its recheck and not yet verified must start etcd again. In all other cases the
+         * operator has to.
          */
         @Override
         void inject(FaultScenario trial) {
@@ -170,7 +168,7 @@ enum Fault {
         }
     },
 
-    /** Another member's etcd crashes, and an operator starts it some time later. */
+    /** A peer's etcd crashes, and an operator starts it later. */
     PEER_ETCD_KILLED {
         @Override
         Expectation expectation(InjectionPoint point) {
@@ -181,16 +179,16 @@ enum Fault {
         void inject(FaultScenario trial) {
             trial.peer().killEtcd(trial.observer());
             trial.points().disarm();
-            // Without the rival's member there may be no quorum, and then the operation cannot end.
+            // The operation may be unable to finish while the peer is down, because there is no quorum.
             trial.await(
-                    "the operation ended, or has started its etcd again",
+                    "the operation has finished or restarted etcd",
                     () -> trial.operation().isFinished() || trial.isEtcdRestarted());
             trial.startMember(trial.peer());
             trial.operation().awaitFinished();
         }
     },
 
-    /** The target becomes the leader if it can; otherwise another member does. */
+    /** Leadership moves to the target if possible, and otherwise to a peer. */
     LEADER_MOVED {
         @Override
         Expectation expectation(InjectionPoint point) {
@@ -217,13 +215,13 @@ enum Fault {
         }
     };
 
-    /** What must have happened to the target's etcd. */
+    /** The expected effect on the target's etcd. */
     enum Expectation {
-        /** No agent has stopped it. */
+        /** It was never stopped. */
         NOT_STOPPED,
-        /** It was stopped once, and another run of it serves. */
+        /** It was stopped exactly once, and a new process is serving. */
         RESTARTED,
-        /** Both are correct: it depends on what the agent sees first. */
+        /** Either outcome is correct, depending on timing. */
         EITHER
     }
 
@@ -231,17 +229,14 @@ enum Fault {
         return name().toLowerCase(Locale.ROOT).replace('_', '-');
     }
 
-    /** Whether the fault makes a difference at that point. */
+    /** Returns whether the fault has any effect at the given point. */
     boolean isApplicableAt(InjectionPoint point) {
         return true;
     }
 
     abstract Expectation expectation(InjectionPoint point);
 
-    /**
-     * Causes the fault, lets the operation continue, and removes the fault. After that, the agents finish everything
-     * without help from the test.
-     */
+    /** Injects the fault, resumes the operation, and removes the fault. The agents must then clean up on their own. */
     abstract void inject(FaultScenario trial);
 
     private static Expectation restartedIfPastRecheck(InjectionPoint point) {

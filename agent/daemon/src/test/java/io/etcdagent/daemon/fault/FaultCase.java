@@ -7,40 +7,37 @@ import java.util.Random;
 import java.util.Set;
 
 /**
- * One fault at one point of the restart of one member.
+ * A combination of a fault and the point of a restart at which it is injected.
  *
- * @param leader whether that member is the leader when the restart is requested
+ * @param leader whether the restarted member is the leader when the restart is requested
  */
 record FaultCase(Fault fault, InjectionPoint point, boolean leader) {
 
-    /** Only a few, because the simulation tries many more. */
+    /** Kept small, because the simulation covers many more combinations. */
     private static final int RANDOM_CASE_COUNT = 2;
 
-    /**
-     * The faults where they are worst, except those that other tests of agents or hosts have there. The simulation
-     * tries them at any moment, with the shipped code.
-     */
+    /** The worst point for each fault, unless another integration or host test already covers it. */
     private static final Set<String> FIXED_CASES = Set.of(
-            "move-leader.after/leader-moves/leader",
-            "record.after/agent-frozen-rival-down",
-            "stop.after/cancelled",
-            "stop.after/cut-off-from-etcd",
-            "etcd-stop.before/agent-frozen-rival-down",
+            "move-leader.after/leader-moved/leader",
+            "record.after/agent-frozen-peer-down",
+            "stop.after/canceled",
+            "stop.after/agent-partitioned",
+            "etcd-stop.before/agent-frozen-peer-down",
             "etcd-stop.before/agent-killed",
-            "etcd-stop.after/another-member-crashes",
+            "etcd-stop.after/peer-etcd-killed",
             "start.after/local-etcd-killed",
             "cleanup.after/agent-killed");
 
-    /** Its name in the output and in {@code -Dfaults}. */
+    /** Returns the name used in the report and in {@code -Dfaults}. */
     String name() {
         return point.id() + "/" + fault.id() + (leader ? "/leader" : "");
     }
 
     /**
-     * The cases to try, in the order of the points.
+     * Returns the selected cases, ordered by injection point.
      *
-     * @param selection {@code some}, {@code all}, or the name of one
-     * @param seed chooses the part of {@code some} that varies; any text
+     * @param selection {@code some}, {@code all}, or the name of a case
+     * @param seed an arbitrary string that determines the random part of {@code some}
      */
     static List<FaultCase> select(String selection, String seed) {
         List<FaultCase> all = all();
@@ -57,7 +54,7 @@ record FaultCase(Fault fault, InjectionPoint point, boolean leader) {
                         : selection.equals(faultCase.name()))
                 .toList();
         if (selected.isEmpty()) {
-            throw new IllegalArgumentException("faults=" + selection + " is neither 'all' nor 'some' nor one of "
+            throw new IllegalArgumentException("faults=" + selection + " is invalid, expected 'all', 'some' or one of "
                     + all.stream().map(FaultCase::name).toList());
         }
         return selected;

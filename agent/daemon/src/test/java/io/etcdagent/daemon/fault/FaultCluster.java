@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.fault;
 
+import io.etcdagent.daemon.FaultInjectingAgent;
 import io.etcdagent.daemon.etcd.EtcdConnection;
 import io.etcdagent.daemon.etcd.EtcdException;
 import io.etcdagent.daemon.etcd.EtcdFailover;
@@ -18,16 +19,15 @@ import java.util.List;
 import java.util.Map;
 
 /**
- * Three agents with fault points and one member each, every agent behind links. Tests ask the members themselves for
- * the state of the cluster, never an agent.
+ * Three members whose agents have fault points and connect through breakable links. Cluster state is always read from
+ * etcd directly, never through an agent.
  */
 final class FaultCluster implements AutoCloseable {
 
-    /** How long the cluster may take for anything that it does by itself. */
     static final Duration TIMEOUT = Duration.ofMinutes(1);
 
-    /** A step between stop and start that every agent has. */
-    static final String HOOK = "step";
+    /** A restart hook that is installed on every agent. */
+    static final String HOOK = "noop";
 
     private static final Duration CALL_TIMEOUT = Duration.ofSeconds(10);
     private static final Duration ATTEMPT_TIMEOUT = Duration.ofSeconds(3);
@@ -37,9 +37,9 @@ final class FaultCluster implements AutoCloseable {
     private final EtcdFailover etcd;
 
     FaultCluster() {
-        // Operations run their own checks, and three agents that check every second keep a processor busy.
+        // Operations request their own health checks, and three agents that check every second saturate a CPU.
         AgentProgram program =
-                new AgentProgram("io.etcdagent.daemon.AgentWithFaultPoints", Map.of("ETCD_AGENT_HEALTH_INTERVAL", "5"));
+                new AgentProgram(FaultInjectingAgent.class.getName(), Map.of("ETCD_AGENT_HEALTH_INTERVAL", "5"));
         agents = TestAgents.start(AgentsSetup.of(3).withLinks().withProgram(program));
         agents.all().forEach(agent -> Commands.writeScript(agent.hookDirectory().resolve(HOOK), "echo done"));
         etcd = new EtcdFailover(
@@ -66,17 +66,16 @@ final class FaultCluster implements AutoCloseable {
         member(from).moveLeader(member(to).status(CALL_TIMEOUT).memberId(), CALL_TIMEOUT);
     }
 
-    /** Whether there is a disruption record. */
     boolean hasDisruptionRecord() throws EtcdException {
         return etcd.get("/etcd-agent/disruption", CALL_TIMEOUT).isPresent();
     }
 
-    /** The holder of the restart lock, and everybody who waits for it. */
+    /** Returns the keys of the lock holder and all waiters. */
     private List<KeyValue> lockQueue() throws EtcdException {
         return etcd.list("/etcd-agent/lock/restart/", CALL_TIMEOUT);
     }
 
-    /** Whether an agent holds the restart lock or waits for it. */
+    /** Returns whether an agent holds or waits for the restart lock. */
     boolean isInLockQueue(TestAgent agent) throws EtcdException {
         return lockQueue().stream().anyMatch(lockKey -> isOwnedBy(agent, lockKey));
     }
@@ -85,7 +84,7 @@ final class FaultCluster implements AutoCloseable {
         return lockKey.value().contains('"' + agent.name() + '"');
     }
 
-    /** Revokes an agent's lease of the restart lock, with the same effect as its expiry. */
+    /** Revokes an agent's lock lease, which is equivalent to its expiry. */
     void revokeLock(TestAgent agent) {
         Await.until(agent.name() + " loses the restart lock", TIMEOUT, () -> {
             for (KeyValue lockKey : lockQueue()) {
@@ -102,8 +101,8 @@ final class FaultCluster implements AutoCloseable {
     }
 
     /**
-     * Waits until every member reads through a quorum, there is no record, the queue of the lock is empty, and every
-     * agent accepts requests.
+     * Waits until all members serve linearizable reads, the record and the lock queue are gone, and all agents are
+     * ready.
      */
     void awaitIdle() {
         for (TestAgent agent : all()) {
@@ -113,7 +112,7 @@ final class FaultCluster implements AutoCloseable {
             });
         }
         Await.until("the disruption record is gone", TIMEOUT, () -> !hasDisruptionRecord());
-        Await.until("the queue of the restart lock is empty", TIMEOUT, this::lockQueue, List::isEmpty);
+        Await.until("the lock queue is empty", TIMEOUT, this::lockQueue, List::isEmpty);
         for (TestAgent agent : all()) {
             agent.awaitReady();
         }

@@ -18,13 +18,12 @@ import org.junit.jupiter.api.TestFactory;
 import org.junit.jupiter.api.TestInstance;
 
 /**
- * Faults between the phases of a restart, with real agents and a real etcd. Whatever happens to the agent, two members
- * are never down on purpose at once, no member stays down, no acknowledged write is lost, and in the end there is no
- * lock and no record.
+ * Injects faults between the phases of a restart, with real agents and members. In every case, at most one member is
+ * stopped at a time, no member stays down, no acknowledged write is lost, and neither lock nor record is left behind.
  *
- * <p>The system property {@code faults} selects {@code some} cases, {@code all}, or one by its name. The property
- * {@code faults.seed} chooses the part of {@code some} that varies. It may be any text, such as the name of a commit.
- * The results are in {@code target/fault-matrix.txt}.
+ * <p>The system property {@code faults} selects {@code some} cases, {@code all}, or one by name. {@code faults.seed} is
+ * an arbitrary string, such as a commit hash, that determines the random part of {@code some}. The report is written to
+ * {@code target/fault-matrix.txt}.
  */
 @TestInstance(TestInstance.Lifecycle.PER_CLASS)
 final class FaultMatrixIT {
@@ -56,7 +55,7 @@ final class FaultMatrixIT {
                     "-Dfaults=" + faultCase.name() + ": " + e.getMessage() + "\n" + logs(currentCluster), e);
         } finally {
             Duration elapsed = Duration.ofNanos(System.nanoTime() - startNanos);
-            outcomes.add((passed ? "held    " : "FAILED  ") + elapsed.toSeconds() + " s  " + faultCase.name());
+            outcomes.add((passed ? "passed  " : "FAILED  ") + elapsed.toSeconds() + " s  " + faultCase.name());
             if (!passed) {
                 cluster = Optional.empty();
                 currentCluster.close();
@@ -70,7 +69,7 @@ final class FaultMatrixIT {
 
     private static String tail(TestAgent agent) {
         List<String> lines = agent.log().lines().toList();
-        return agent.name() + " logged last:\n"
+        return agent.name() + " log tail:\n"
                 + String.join("\n", lines.subList(Math.max(0, lines.size() - MAX_LOG_LINES), lines.size()));
     }
 

@@ -21,15 +21,14 @@ import java.util.Optional;
 import java.util.concurrent.Callable;
 import org.jspecify.annotations.Nullable;
 
-/** A restart that is held at a point while a fault is injected. */
+/** One execution of a {@link FaultCase}: a restart that is suspended while the fault is injected. */
 final class FaultScenario {
 
-    /** The time to live of the restart lock's lease. */
     private static final Duration LEASE_TTL = Duration.ofSeconds(30);
 
     private static final int WRITER_COUNT = 2;
 
-    /** Short enough to find a loss, and long enough to keep the machine's load low. */
+    /** Frequent enough to detect lost writes without overloading the machine. */
     private static final Duration WRITE_INTERVAL = Duration.ofMillis(50);
 
     private final FaultCase faultCase;
@@ -49,29 +48,27 @@ final class FaultScenario {
         this.operation = submitAndAwaitPoint();
     }
 
-    /**
-     * On a busy machine, an agent may refuse before it gets to the point. Then it is asked again, as an operator would.
-     */
+    /** Retries the request, because on a busy machine the agent may refuse it before it reaches the point. */
     private SubmittedOperation submitAndAwaitPoint() {
         points().arm(faultCase.point().id());
         OperationRequest request = restart(faultCase.point() == InjectionPoint.HOOK_AFTER ? FaultCluster.HOOK : null);
         return Await.until(
-                "a restart of " + target.name() + " comes to "
+                "a restart of " + target.name() + " reaches "
                         + faultCase.point().id(),
                 FaultCluster.TIMEOUT,
                 () -> {
                     SubmittedOperation submitted = submit(target, request);
-                    await("it is held or has ended", () -> points().isReached() || submitted.isFinished());
+                    await("the restart is suspended or finished", () -> points().isReached() || submitted.isFinished());
                     return submitted;
                 },
                 submitted -> points().isReached());
     }
 
     /**
-     * Tries a case on a healthy cluster. If nothing is wrong, the cluster is healthy again afterwards.
+     * Runs a case on a healthy cluster. If it passes, the cluster is healthy again afterward.
      *
-     * @return everything that happened although it never may
-     * @throws AssertionError if something did not happen in time
+     * @return the safety violations that were observed
+     * @throws AssertionError if an expected event times out
      */
     static List<String> run(FaultCase faultCase, FaultCluster cluster) {
         TestAgent leader = cluster.agents().leaderByMetrics();
@@ -95,10 +92,10 @@ final class FaultScenario {
     private List<String> run(Workload writers) {
         writers.stopAndFindLostWrites().stream()
                 .limit(1)
-                .forEach(lost -> violations.add("acknowledged writes are lost, as " + lost));
+                .forEach(lost -> violations.add("acknowledged write lost: " + lost));
         observer.overlappingPlannedOutages()
-                .forEach(overlap -> violations.add("two members down on purpose at once: " + overlap));
-        // No agent can know what happens after its last check.
+                .forEach(overlap -> violations.add("two members were stopped at the same time: " + overlap));
+        // An agent cannot detect a crash that happens after its recheck.
         if (faultCase.fault() != Fault.PEER_ETCD_KILLED
                 || faultCase.point().stage() != InjectionPoint.Stage.PAST_RECHECK) {
             observer.stopsDuringOtherOutages()
@@ -114,12 +111,10 @@ final class FaultScenario {
         };
         require(
                 asExpected,
-                target.name() + " had to be " + faultCase.fault().expectation(faultCase.point()) + "; its outages: "
-                        + outages);
+                target.name() + " was expected to be " + faultCase.fault().expectation(faultCase.point())
+                        + ", outages: " + outages);
         return violations;
     }
-
-    // ---- for the faults ----
 
     InjectionPoint point() {
         return faultCase.point();
@@ -133,7 +128,7 @@ final class FaultScenario {
         return observer;
     }
 
-    /** The agent whose operation is held. */
+    /** Returns the agent whose operation is suspended. */
     TestAgent target() {
         return target;
     }
@@ -142,7 +137,7 @@ final class FaultScenario {
         return operation;
     }
 
-    /** The points at which the target is held. Disarming them lets it continue. */
+    /** Returns the target's fault points. Disarming them resumes the operation. */
     FaultPoints points() {
         return FaultPoints.of(target);
     }
@@ -151,12 +146,11 @@ final class FaultScenario {
         return cluster.all().stream().filter(agent -> agent != target).toList();
     }
 
-    /** One of the others. */
     TestAgent peer() {
         return peers().get(0);
     }
 
-    /** Notes a violation if the condition does not hold. */
+    /** Records a violation if the condition is false. */
     void require(boolean condition, String violation) {
         if (!condition) {
             violations.add(violation);
@@ -167,7 +161,6 @@ final class FaultScenario {
         Await.until(description, FaultCluster.TIMEOUT, condition);
     }
 
-    /** Sets the target's clock forward by the time to live of its lease. */
     void advanceClockPastLease() {
         points().advanceClock(LEASE_TTL);
     }
@@ -180,7 +173,6 @@ final class FaultScenario {
         return target.etcd().filter(process -> !process.equals(originalEtcd)).isPresent();
     }
 
-    /** Starts a member that is down. */
     void startMember(TestAgent agent) {
         submit(
                         agent,
@@ -191,39 +183,35 @@ final class FaultScenario {
     }
 
     /**
-     * Requests the restart of the rival's own member; empty if it is refused at once.
+     * Requests a restart of the peer's member, and returns empty if it is refused immediately.
      *
-     * <p>While the target's record exists and nobody holds the lock, the restart must be refused because of that
-     * record.
+     * <p>If the target's record exists and the target is not in the lock queue, the record must cause that refusal.
      */
     Optional<SubmittedOperation> restartPeer() {
         List<GateView> failedGates = new ArrayList<>();
         boolean recordWithoutLock = Await.until(
-                "it is known what is held",
+                "the record and the lock queue are readable",
                 FaultCluster.TIMEOUT,
                 () -> cluster.hasDisruptionRecord() && !cluster.isInLockQueue(target),
                 ignored -> true);
         Optional<SubmittedOperation> submitted = Await.until(
-                peer().name() + " answers",
+                peer().name() + " responds",
                 FaultCluster.TIMEOUT,
                 () -> trySubmit(peer(), restart(null), failedGates),
                 ignored -> true);
         if (recordWithoutLock) {
             require(
                     failedGates.stream().anyMatch(gate -> gate.is(GateId.NO_OTHER_DISRUPTION)),
-                    peer().name() + " did not heed the record of " + target.name() + ": " + failedGates);
+                    peer().name() + " ignored the record of " + target.name() + ": " + failedGates);
         }
         return submitted;
     }
 
-    /**
-     * Requests an operation as soon as the agent accepts it. It may have to finish something first, or find a gate
-     * closed.
-     */
+    /** Submits a request, retrying while the agent is busy or a gate fails. */
     private static SubmittedOperation submit(TestAgent agent, OperationRequest request) {
         List<GateView> failedGates = new ArrayList<>();
         return Await.until(
-                        agent.name() + " takes the order to " + request.kind().wireName(),
+                        agent.name() + " accepts " + request.kind().wireName(),
                         FaultCluster.TIMEOUT,
                         () -> trySubmit(agent, request, failedGates),
                         Optional::isPresent)
@@ -250,14 +238,13 @@ final class FaultScenario {
                 .withSettleSeconds(0.0);
     }
 
-    /** An operation that an agent has accepted. */
     record SubmittedOperation(TestAgent agent, String id) {
 
         OperationView view() {
             try {
                 return agent.client().operation(id);
             } catch (AgentException e) {
-                throw new AssertionError(agent.name() + " does not tell of operation " + id, e);
+                throw new AssertionError(agent.name() + " failed to return operation " + id, e);
             }
         }
 
@@ -267,13 +254,13 @@ final class FaultScenario {
 
         OperationView awaitFinished() {
             return Await.until(
-                    "operation " + id + " of " + agent.name() + " ends",
+                    "operation " + id + " of " + agent.name() + " finishes",
                     FaultCluster.TIMEOUT,
                     this::view,
                     view -> view.state() != OperationState.RUNNING);
         }
 
-        /** Whether the operation has ended, or is waiting for another one to release the lock. */
+        /** Returns whether the operation has finished or is waiting for the restart lock. */
         boolean isFinishedOrQueued() {
             OperationView view = view();
             return view.state() != OperationState.RUNNING || view.message().startsWith("waiting for the restart lock");
@@ -281,7 +268,7 @@ final class FaultScenario {
 
         void awaitFinishedOrQueued() {
             Await.until(
-                    "operation " + id + " of " + agent.name() + " ends or waits for the lock",
+                    "operation " + id + " of " + agent.name() + " finishes or waits for the lock",
                     FaultCluster.TIMEOUT,
                     this::isFinishedOrQueued);
         }

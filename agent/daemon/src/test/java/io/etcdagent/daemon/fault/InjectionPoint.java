@@ -2,7 +2,7 @@ package io.etcdagent.daemon.fault;
 
 import java.util.Locale;
 
-/** Where a restart is held when the fault happens, in the order in which it gets there. */
+/** The points at which a restart can be suspended to inject a fault, in execution order. */
 enum InjectionPoint {
     QUEUE_AFTER(Stage.RUNNING),
     CHECK_AFTER(Stage.RUNNING),
@@ -12,21 +12,21 @@ enum InjectionPoint {
     STOP_AFTER(Stage.RUNNING),
     ETCD_STOP_BEFORE(Stage.PAST_RECHECK),
     ETCD_STOP_AFTER(Stage.DOWN),
-    /** Only for a restart with a step. */
+    /** Reached only by a restart with a hook. */
     HOOK_AFTER(Stage.DOWN),
     START_AFTER(Stage.STARTED),
     VERIFY_AFTER(Stage.STARTED),
     CLEANUP_AFTER(Stage.VERIFIED);
 
-    /** The state of the member at that point. */
+    /** The state of the member at an injection point. */
     enum Stage {
-        /** It is running, and the agent will check the others again before it stops it. */
+        /** Running. The agent will recheck the gates before it stops the member. */
         RUNNING,
-        /** It is running, and the agent stops it without another check. */
+        /** Running. The agent will stop the member without another check. */
         PAST_RECHECK,
         DOWN,
         STARTED,
-        /** It has passed the start gates, so the operation does not start it again. */
+        /** The start gates have passed, so the operation will not start the member again. */
         VERIFIED
     }
 
@@ -36,7 +36,7 @@ enum InjectionPoint {
         this.stage = stage;
     }
 
-    /** Its name among the fault points, such as {@code etcd-stop.before}. */
+    /** Returns the name of the fault point, such as {@code etcd-stop.before}. */
     String id() {
         String kebabCase = name().toLowerCase(Locale.ROOT).replace('_', '-');
         int lastDash = kebabCase.lastIndexOf('-');
@@ -47,17 +47,15 @@ enum InjectionPoint {
         return stage;
     }
 
-    /** Whether the operation can still be given up. */
+    /** Returns whether the operation can still be aborted. */
     boolean isBeforeRecheck() {
         return stage == Stage.RUNNING;
     }
 
-    /** Whether the operation has a place in the queue of the restart lock. */
     boolean isInLockQueue() {
         return this != QUEUE_AFTER;
     }
 
-    /** Whether the disruption record exists. */
     boolean hasDisruptionRecord() {
         return compareTo(RECORD_AFTER) > 0;
     }

@@ -1,4 +1,4 @@
-/** Faults between the phases of an operation, and what must hold afterwards in any case. */
+/** Fault injection between the phases of an operation, with real agents and members. */
 @NullMarked
 package io.etcdagent.daemon.fault;
 

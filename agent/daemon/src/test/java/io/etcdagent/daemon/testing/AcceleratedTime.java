@@ -4,17 +4,14 @@ import java.time.Duration;
 import java.util.function.Consumer;
 import java.util.function.LongSupplier;
 
-/**
- * This machine's threads, with a clock that a test may set. A thread that would check again after some seconds does so
- * after a millisecond.
- */
+/** Real threads with a controllable clock. Waits of up to 15 seconds are shortened to one millisecond. */
 public final class AcceleratedTime extends FakeTime {
 
     private static final Duration MAX_SKIPPED_WAIT = Duration.ofSeconds(15);
 
     private final Consumer<Duration> waitListener;
 
-    /** @param waitListener gets the intended length of each of these waits */
+    /** Creates a clock that reports the requested duration of each shortened wait to {@code waitListener}. */
     public AcceleratedTime(LongSupplier nanos, Consumer<Duration> waitListener) {
         super(nanos);
         this.waitListener = waitListener;

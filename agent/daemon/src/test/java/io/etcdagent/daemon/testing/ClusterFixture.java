@@ -35,8 +35,8 @@ import java.util.Optional;
 import java.util.function.Consumer;
 
 /**
- * A cluster of m1, m2, ... as seen from m1, in which every gate is open. Its methods change one fact at a time. Ids
- * have their top bit set, like half of all real ones.
+ * Builds observations of a cluster of members m1, m2, ... from the perspective of m1. Initially all gates pass, and
+ * each method changes one aspect. Member IDs have the top bit set, as half of all real IDs do.
  */
 public final class ClusterFixture {
 
@@ -44,7 +44,7 @@ public final class ClusterFixture {
     public static final long COMMIT_INDEX = 50_000;
     public static final ManualCommands MANUAL_COMMANDS = ManualCommands.systemd("etcd-main.service");
 
-    /** A member on the list, and what it answers. */
+    /** A member and the status that it reports. */
     private static final class MemberState {
 
         private final Member member;
@@ -109,7 +109,7 @@ public final class ClusterFixture {
     private long observedAt;
     private Optional<String> joinBlocker = Optional.empty();
     private DataState data = new DataState.Movable("/data to /data.removed", 10L << 30, 1L << 30, 9L << 30, 2L << 30);
-    private FailureCause cause = new FailureCause.RepairedByRecovery("rolled-back", "The disk went back in time.");
+    private FailureCause cause = new FailureCause.RepairedByRecovery("rolled-back", "The disk was rolled back.");
 
     private ClusterFixture(int size, MemberId leader) {
         this.leader = leader;
@@ -123,25 +123,24 @@ public final class ClusterFixture {
         return this;
     }
 
-    /** Changes what a member answers. */
     private ClusterFixture updateMember(int number, Consumer<MemberState> change) {
         change.accept(Objects.requireNonNull(members.get(id(number)), () -> "m" + number));
         return this;
     }
 
-    /** All members are healthy, and m1 is the leader. */
+    /** Returns a healthy cluster whose leader is m1. */
     public static ClusterFixture of(int size) {
         return withLeader(size, 1);
     }
 
-    /** The cluster has lost m1 for good, m2 is the leader, and every gate before the recovery of m1 is open. */
+    /** Returns a cluster in which m1 has failed permanently, m2 is the leader, and all gates for recovering m1 pass. */
     public static ClusterFixture withFailedLocalMember(int size) {
         return withLeader(size, 2)
                 .unreachable(1)
                 .unit(Optional.of(unit(UnitState.ActiveState.FAILED, Optional.of("run-2"))));
     }
 
-    /** All members are healthy, and the given one is the leader. */
+    /** Returns a healthy cluster with the given leader. */
     public static ClusterFixture withLeader(int size, int leader) {
         return new ClusterFixture(size, id(leader));
     }
@@ -166,14 +165,14 @@ public final class ClusterFixture {
         return new UnitState(state, "running", invocation, Optional.empty(), 42, "success", 0, 0);
     }
 
-    // ---- what the members answer ----
+    // Member status
 
-    /** The member is dead: its host refuses connections. */
+    /** Makes the member refuse connections. */
     public ClusterFixture unreachable(int number) {
         return unreachable(number, Liveness.DEAD);
     }
 
-    /** The member returns no status. */
+    /** Makes the member's status request fail. */
     public ClusterFixture unreachable(int number, Liveness liveness) {
         return updateMember(number, member -> {
             member.unreachable = true;
@@ -181,13 +180,12 @@ public final class ClusterFixture {
         });
     }
 
-    /** The member is alive, but the TLS handshake with it fails. */
+    /** Makes the TLS handshake with the member fail, which proves that it is alive. */
     public ClusterFixture tlsFails(int number, TlsFailure reason) {
         return unreachable(number, Liveness.ALIVE)
                 .updateMember(number, member -> member.tlsFailure = Optional.of(reason));
     }
 
-    /** The member answers, and is healthy. */
     public ClusterFixture reachable(int number) {
         return updateMember(number, member -> member.unreachable = false);
     }
@@ -228,7 +226,7 @@ public final class ClusterFixture {
         return updateMember(number, member -> member.applied = applied);
     }
 
-    /** The size of the member's backend in bytes, and how much of it is in use. */
+    /** Sets the total and used size of the member's database file, in bytes. */
     public ClusterFixture dbSize(int number, long size, long dbSizeInUse) {
         return updateMember(number, member -> {
             member.dbSize = size;
@@ -236,7 +234,7 @@ public final class ClusterFixture {
         });
     }
 
-    /** All members have committed and applied this many entries. */
+    /** Sets the commit index and applied index of all members. */
     public ClusterFixture committed(long index) {
         members.values().forEach(member -> {
             member.committed = index;
@@ -245,7 +243,7 @@ public final class ClusterFixture {
         return this;
     }
 
-    // ---- the member list ----
+    // Membership
 
     public ClusterFixture unstarted(int number, boolean learner) {
         return add(member(number, "", learner));
@@ -259,7 +257,6 @@ public final class ClusterFixture {
         return add(member(number, "m" + number, true));
     }
 
-    /** The member was removed from the list. */
     public ClusterFixture removed(int number) {
         members.remove(id(number));
         return this;
@@ -280,16 +277,16 @@ public final class ClusterFixture {
         return this;
     }
 
-    /** A member of that cluster answers at the local endpoint instead of m1. */
+    /** Makes a member of another cluster respond at the local endpoint instead of m1. */
     public ClusterFixture servedBy(MemberId memberId, ClusterId cluster) {
         clusterMismatch =
                 Optional.of(new ClusterMismatch(CLUSTER_ID, memberId, cluster, Path.of("/state/members.json")));
         return unreachable(1);
     }
 
-    // ---- what is known of the cluster ----
+    // Cluster state
 
-    /** The member still answers as before. */
+    /** Marks the member as rolled back without changing its status. */
     public ClusterFixture rolledBack(int number) {
         rolledBack.put(id(number), member(number, "m" + number, false).label() + " was rolled back");
         return this;
@@ -300,7 +297,7 @@ public final class ClusterFixture {
         return this;
     }
 
-    /** Raised by that member, or by none in particular if the number is 0. */
+    /** Adds an alarm for the member, or for no particular member if {@code number} is 0. */
     public ClusterFixture alarm(int number, String kind) {
         alarms.add(new Alarm(number == 0 ? MemberId.NONE : id(number), kind));
         return this;
@@ -311,13 +308,13 @@ public final class ClusterFixture {
         return this;
     }
 
-    /** By the monotonic clock. */
+    /** Sets the time of the observation on the monotonic clock. */
     public ClusterFixture observedAt(long nanos) {
         observedAt = nanos;
         return this;
     }
 
-    // ---- what else the gates use ----
+    // Other gate inputs
 
     public ClusterFixture unit(Optional<UnitState> state) {
         unit = state;
@@ -364,7 +361,7 @@ public final class ClusterFixture {
         return this;
     }
 
-    /** How long the member must have been healthy. */
+    /** Sets how long the member must have been healthy. */
     public ClusterFixture settle(Duration duration) {
         settle = duration;
         return this;
@@ -374,7 +371,6 @@ public final class ClusterFixture {
         return settle;
     }
 
-    /** What the start gates use. */
     public HealthObservation observation() {
         Optional<String> unitFailure =
                 unit.isPresent() ? Optional.empty() : Optional.of("systemctl did not answer within 5 s");

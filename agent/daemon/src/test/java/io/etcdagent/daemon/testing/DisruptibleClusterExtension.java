@@ -12,9 +12,9 @@ import org.junit.jupiter.api.extension.ParameterContext;
 import org.junit.jupiter.api.extension.ParameterResolver;
 
 /**
- * One cluster of three members for all test classes of this process that stop, kill or pause members: a parameter of
- * type {@link LocalCluster}. After each test, all members run again; after a failed test, the next one gets a new
- * cluster. Tests that leave the members alone use {@link SharedClusterExtension}.
+ * Provides a three-member {@link LocalCluster} that is shared by all test classes in this JVM that stop, kill or pause
+ * members. All members are restored after each test, and the cluster is replaced after a failed one. Tests that do not
+ * disrupt members use {@link SharedClusterExtension}.
  */
 public final class DisruptibleClusterExtension implements ParameterResolver, AfterEachCallback {
 
@@ -28,7 +28,7 @@ public final class DisruptibleClusterExtension implements ParameterResolver, Aft
 
     @Override
     public Object resolveParameter(ParameterContext parameter, ExtensionContext context) {
-        // JUnit closes everything in the store at the end of the process.
+        // JUnit closes the contents of the store when the session ends.
         return store(context).computeIfAbsent(LocalCluster.class, key -> LocalCluster.plain(3), LocalCluster.class);
     }
 
@@ -63,7 +63,7 @@ public final class DisruptibleClusterExtension implements ParameterResolver, Aft
         cluster.awaitHealthy(TIMEOUT);
     }
 
-    /** Not the store of the root, for the reason that {@link SharedClusterExtension} gives. */
+    /** See {@link SharedClusterExtension} for why this is not the root store. */
     private static Store store(ExtensionContext context) {
         return context.getStore(StoreScope.LAUNCHER_SESSION, NAMESPACE);
     }

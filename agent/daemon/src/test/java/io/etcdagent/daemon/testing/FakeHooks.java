@@ -7,24 +7,24 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 
-/** Steps that do nothing. The test decides when and how the last one ends. */
+/** Hooks that do nothing. The test controls the result of the most recently started one. */
 public final class FakeHooks implements Hooks, Hooks.RunningHook {
 
     private final List<String> startedHooks = new ArrayList<>();
     private Optional<HookResult> result = Optional.empty();
     private boolean available = true;
 
-    /** All steps that were begun, in order. */
+    /** Returns the names of the started hooks, in order. */
     public List<String> startedHooks() {
         return List.copyOf(startedHooks);
     }
 
-    /** How the step ends; empty while it is running. */
+    /** Sets the result of the hook. Empty means that it is still running. */
     public void setResult(Optional<HookResult> hookResult) {
         result = hookResult;
     }
 
-    /** Whether the supervisor knows anything about the steps of an earlier agent. */
+    /** Sets whether {@link #findRunning} succeeds. */
     public void setAvailable(boolean isAvailable) {
         available = isAvailable;
     }
@@ -43,7 +43,7 @@ public final class FakeHooks implements Hooks, Hooks.RunningHook {
     @Override
     public Optional<RunningHook> findRunning(String name) throws UnitException {
         if (!available) {
-            throw new UnitException("the supervisor does not answer");
+            throw new UnitException("systemd is unavailable");
         }
         return startedHooks.contains(name) ? Optional.of(this) : Optional.empty();
     }

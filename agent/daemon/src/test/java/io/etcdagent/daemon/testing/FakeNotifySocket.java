@@ -15,8 +15,9 @@ import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.TimeUnit;
 
-/** The receiving end of sd_notify(3): a real datagram socket that keeps every line. */
+/** The receiving end of sd_notify(3): a real datagram socket that records every line. */
 public final class FakeNotifySocket implements AutoCloseable {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(30);
@@ -26,7 +27,7 @@ public final class FakeNotifySocket implements AutoCloseable {
     private final List<String> lines = new CopyOnWriteArrayList<>();
     private final Channel channel;
 
-    /** @param address a path, or {@code @} and the name of an abstract socket */
+    /** Binds to {@code address}, which is a path or {@code @} followed by the name of an abstract socket. */
     public FakeNotifySocket(String address) {
         this.address = address;
         channel = new Bootstrap()
@@ -46,12 +47,11 @@ public final class FakeNotifySocket implements AutoCloseable {
                 .channel();
     }
 
-    /** The value for {@code NOTIFY_SOCKET}. */
+    /** Returns the value for {@code NOTIFY_SOCKET}. */
     public String address() {
         return address;
     }
 
-    /** All lines so far. */
     public List<String> lines() {
         return List.copyOf(lines);
     }
@@ -60,26 +60,21 @@ public final class FakeNotifySocket implements AutoCloseable {
         return lines.stream().filter(line::equals).count();
     }
 
-    /** Waits until this line has come. */
+    /** Waits until the line has been received at least once. */
     public void awaitLine(String line) {
-        Await.until("the supervisor hears " + line, TIMEOUT, this::lines, received -> received.contains(line));
+        Await.until(line + " is received", TIMEOUT, this::lines, received -> received.contains(line));
     }
 
-    /** Waits until this line has come once more. */
+    /** Waits until the line is received again. */
     public void awaitNext(String line) {
         long previousCount = count(line);
         Await.until(
-                "the supervisor hears " + line + " again",
-                TIMEOUT,
-                () -> count(line),
-                currentCount -> currentCount > previousCount);
+                line + " is received again", TIMEOUT, () -> count(line), currentCount -> currentCount > previousCount);
     }
 
     @Override
     public void close() {
         channel.close().syncUninterruptibly();
-        eventLoop
-                .shutdownGracefully(0, 1, java.util.concurrent.TimeUnit.SECONDS)
-                .syncUninterruptibly();
+        eventLoop.shutdownGracefully(0, 1, TimeUnit.SECONDS).syncUninterruptibly();
     }
 }

@@ -5,13 +5,13 @@ import java.time.Instant;
 import java.util.function.LongSupplier;
 import java.util.function.Supplier;
 
-/** This machine's threads and waits, with clocks that a test may set. */
+/** Real threads and waits with controllable clocks. */
 public class FakeTime extends SystemTime {
 
     private final LongSupplier nanos;
     private final Supplier<Instant> wallClock;
 
-    /** With this machine's wall clock. */
+    /** Creates an instance that uses the system's wall clock. */
     public FakeTime(LongSupplier nanos) {
         this(nanos, new SystemTime()::now);
     }

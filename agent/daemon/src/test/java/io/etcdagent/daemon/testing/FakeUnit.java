@@ -16,7 +16,7 @@ import java.util.concurrent.Callable;
 import java.util.function.Function;
 import java.util.stream.Stream;
 
-/** A unit that can only be observed, unless a test overrides more. */
+/** A read-only unit. Tests override the mutating methods that they need. */
 public class FakeUnit implements EtcdUnit {
 
     private final Callable<UnitState> stateSupplier;
@@ -24,7 +24,7 @@ public class FakeUnit implements EtcdUnit {
 
     private volatile PreflightReport preflight = PreflightReport.PASSED;
 
-    /** A unit that keeps running. */
+    /** Creates a unit that is always active. */
     public FakeUnit() {
         this(() -> state(ActiveState.ACTIVE, "run"));
     }
@@ -33,23 +33,22 @@ public class FakeUnit implements EtcdUnit {
         this(stateSupplier, invocationId -> List.of());
     }
 
-    /** @param logByInvocation returns the log of a run */
     public FakeUnit(Callable<UnitState> stateSupplier, Function<String, List<String>> logByInvocation) {
         this.stateSupplier = stateSupplier;
         this.logByInvocation = logByInvocation;
     }
 
-    /** A state without any problem, in the run of that name. */
+    /** Returns a unit state without errors. */
     public static UnitState state(ActiveState active, String invocationId) {
         return new UnitState(active, "running", Optional.of(invocationId), Optional.empty(), 42, "success", 0, 0);
     }
 
-    /** What the preflight finds about the next start of this unit. */
+    /** Returns the preflight report for the next start. */
     public PreflightReport preflight() {
         return preflight;
     }
 
-    /** Gives the next start these problems, and no others. */
+    /** Replaces the preflight findings for the next start. */
     public void setPreflight(PreflightFinding.Kind... kinds) {
         preflight = new PreflightReport(Stream.of(kinds)
                 .map(kind -> new PreflightFinding(kind, kind + ".", "Repair it"))
@@ -94,12 +93,12 @@ public class FakeUnit implements EtcdUnit {
 
     @Override
     public void stop(Duration timeout) throws UnitException {
-        throw new UnitException("nothing is stopped in this test");
+        throw new UnitException("unexpected stop");
     }
 
     @Override
     public void start() throws UnitException {
-        throw new UnitException("nothing is started in this test");
+        throw new UnitException("unexpected start");
     }
 
     @Override

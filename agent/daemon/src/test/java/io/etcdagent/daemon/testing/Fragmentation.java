@@ -8,7 +8,7 @@ import io.etcdagent.testkit.Await;
 import io.etcdagent.testkit.Etcdctl;
 import java.time.Duration;
 
-/** Creates free pages in the backend files of a cluster: it writes much, deletes it, and compacts the history. */
+/** Fragments the database files of a cluster by writing, deleting and compacting large values. */
 public final class Fragmentation {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(30);
@@ -17,12 +17,11 @@ public final class Fragmentation {
 
     private final EtcdConnection member;
 
-    /** @param member the member to write to, and to wait for */
     public Fragmentation(EtcdConnection member) {
         this.member = member;
     }
 
-    /** Creates about ten MiB of free pages, and waits until most of the member's file is free. */
+    /** Frees about 10 MiB of pages, and waits until most of the member's database file is unused. */
     public void create() throws EtcdException {
         for (int i = 0; i < KEY_COUNT; i++) {
             member.commit(Transaction.begin().put("/waste/" + i, VALUE), TIMEOUT);
@@ -33,10 +32,10 @@ public final class Fragmentation {
                     .revision();
         }
         new Etcdctl(member.endpoint()).run("compact", "--physical", Long.toString(revision));
-        Await.until("most of the backend file is free", TIMEOUT, this::writeAndGetStatus, Fragmentation::isMostlyFree);
+        Await.until("most of the database file is free", TIMEOUT, this::writeAndGetStatus, Fragmentation::isMostlyFree);
     }
 
-    /** Pages that one transaction of the backend frees count as free only from the next one on. */
+    /** bbolt reports pages as free only after the transaction that follows the one that freed them. */
     private MemberStatus writeAndGetStatus() throws EtcdException {
         member.commit(Transaction.begin().put("/waste/again", ""), TIMEOUT);
         return member.status(TIMEOUT);

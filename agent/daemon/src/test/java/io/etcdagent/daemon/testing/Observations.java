@@ -10,8 +10,8 @@ import java.util.List;
 import java.util.Optional;
 
 /**
- * Observations of members m1, m2, …, with m1 as the leader, for tests of pure decisions. Ids have their top bit set,
- * like half of all real ones.
+ * Creates observations of members m1, m2, ... with m1 as the leader. Member IDs have the top bit set, as half of all
+ * real IDs do.
  */
 public final class Observations {
 
@@ -21,27 +21,26 @@ public final class Observations {
         return new MemberId(0x8000_0000_0000_0000L + number);
     }
 
-    /** The URL where a member serves clients. */
+    /** Returns the member's client URL. */
     public static URI endpoint(int number) {
         return URI.create("http://127.0.0." + number + ":2379");
     }
 
-    /** A healthy voter that has applied this many entries. */
+    /** Returns a healthy voter with the given applied index. */
     public static MemberObservation voter(int number, long applied) {
         return observe(ClusterFixture.of(number).committed(applied), number);
     }
 
-    /** A healthy learner that has applied this many entries. */
+    /** Returns a healthy learner with the given applied index. */
     public static MemberObservation learner(int number, long applied) {
         return observe(ClusterFixture.of(1).learner(number).committed(applied), number);
     }
 
-    /** A voter that does not answer. */
     public static MemberObservation unreachable(int number) {
         return observe(ClusterFixture.of(number).unreachable(number), number);
     }
 
-    /** A voter that answers, but serves no linearizable read. */
+    /** Returns a voter that reports its status but cannot serve linearizable reads. */
     public static MemberObservation partitioned(int number, long applied) {
         return observe(ClusterFixture.of(number).committed(applied).readFails(number), number);
     }
@@ -50,7 +49,7 @@ public final class Observations {
         return cluster.cluster().observation(id(number)).orElseThrow();
     }
 
-    /** All observations together, as the agent of that member sees them. */
+    /** Combines observations into the cluster view of the agent of member {@code local}. */
     public static ClusterView clusterView(int local, MemberObservation... observations) {
         return new ClusterView(
                 Optional.of(new MemberList(

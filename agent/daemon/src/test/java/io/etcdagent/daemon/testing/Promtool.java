@@ -11,19 +11,20 @@ import java.nio.file.Path;
 import java.util.List;
 import java.util.stream.Stream;
 
-/** Prometheus' own tool, from Debian's package of Prometheus. */
+/** Runs {@code promtool}, from Debian's {@code prometheus} package. */
 public final class Promtool {
 
     private Promtool() {}
 
     /**
-     * Returns promtool's complaints about a page; empty if there are none. If promtool rejects the page, throws an
-     * exception with its output. If promtool is missing, the test is skipped, and in CI it fails.
+     * Returns the output of {@code promtool check metrics}, which is empty for a valid page, and throws if the page is
+     * rejected. If promtool is not installed, the test is skipped locally and fails in CI.
      */
     public static String checkMetrics(String page) {
         boolean installed = Stream.of(System.getenv("PATH").split(":", -1))
                 .anyMatch(directory -> Files.isExecutable(Path.of(directory, "promtool")));
-        assumeTrue(installed || "true".equals(System.getenv("CI")), "there is no promtool; apt-get install prometheus");
+        assumeTrue(
+                installed || "true".equals(System.getenv("CI")), "promtool not found, run: apt-get install prometheus");
         try {
             Path file = Files.createTempFile("page", ".txt");
             try {

@@ -23,23 +23,22 @@ import org.junit.jupiter.api.extension.ParameterContext;
 import org.junit.jupiter.api.extension.ParameterResolver;
 
 /**
- * One healthy cluster for all test classes of this process that ask for it. A parameter of type {@link TestAgents} is
- * three agents with one member each; a parameter of type {@link LocalCluster} is three members without agents. After
- * each test, every member must serve again, and there may be no lock and no record. Otherwise that test fails. After
- * any failed test, the next one gets a new cluster.
+ * Provides healthy clusters that are shared by all test classes in this JVM. A {@link TestAgents} parameter resolves to
+ * three members with agents, and a {@link LocalCluster} parameter to three members without. A test fails if it leaves a
+ * member down, the lock held or a disruption record behind. The cluster is replaced after a failed test.
  *
- * <p>If a method has a parameter of type {@link OutageObserver}, it watches the agents' members during that test. No
- * two of them may have been down on purpose at once.
+ * <p>An {@link OutageObserver} parameter monitors the agents' members during the test, and fails it if two of them are
+ * stopped at the same time.
  *
- * <p>Agents run in this process; see {@link AgentsSetup.EmbeddedAgent} for what that means. Their operations can be
- * held at {@link FaultPoints}. Each test must use its own keys.
+ * <p>The agents run in this JVM (see {@link AgentsSetup.EmbeddedAgent}) and have {@link FaultPoints}. Each test must
+ * use its own keys.
  */
 public final class SharedClusterExtension implements ParameterResolver, AfterEachCallback {
 
     private static final Namespace NAMESPACE = Namespace.create(SharedClusterExtension.class);
     private static final Duration TIMEOUT = Duration.ofSeconds(60);
 
-    /** Prevents elections if a member gets no processor time for seconds. */
+    /** Prevents spurious elections when a member is starved of CPU for a few seconds. */
     private static final Map<String, String> SLOW_ELECTIONS =
             Map.of("ETCD_HEARTBEAT_INTERVAL", "200", "ETCD_ELECTION_TIMEOUT", "5000");
 
@@ -56,7 +55,7 @@ public final class SharedClusterExtension implements ParameterResolver, AfterEac
             return agents(context);
         }
         if (type == LocalCluster.class) {
-            // No test needs both, and agents keep checking their members.
+            // No test needs both clusters, and idle agents keep using CPU for health checks.
             close(context, TestAgents.class, sessionStore(context).get(TestAgents.class, TestAgents.class));
             return sessionStore(context)
                     .computeIfAbsent(
@@ -117,7 +116,7 @@ public final class SharedClusterExtension implements ParameterResolver, AfterEac
         }
     }
 
-    /** The next test that asks for this kind gets a new one. */
+    /** Closes a shared cluster, so that the next test gets a new one. */
     private static void close(ExtensionContext context, Class<?> type, @Nullable AutoCloseable resource) {
         if (resource != null) {
             sessionStore(context).remove(type);
@@ -130,8 +129,8 @@ public final class SharedClusterExtension implements ParameterResolver, AfterEac
     }
 
     /**
-     * Not the store of the root: if test classes run in several processes, surefire gives each class its own root.
-     * JUnit closes everything in this store at the end of the process.
+     * Returns the session store, which JUnit closes when the JVM exits. The root store would not be shared, because
+     * with multiple forks Surefire creates a root context for each class.
      */
     private static Store sessionStore(ExtensionContext context) {
         return context.getStore(StoreScope.LAUNCHER_SESSION, NAMESPACE);

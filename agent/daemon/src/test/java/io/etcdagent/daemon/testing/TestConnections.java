@@ -41,27 +41,26 @@ public final class TestConnections implements EtcdConnections {
                 new Credentials(login, certificate, "/etcd-agent"));
     }
 
-    /** Connections without TLS. */
     public static TestConnections plain() {
         return new TestConnections(Optional.empty(), Optional.empty(), Optional.empty());
     }
 
-    /** Connections without TLS as a user of etcd. */
+    /** Returns plaintext connections that authenticate as an etcd user. */
     public static TestConnections plain(EtcdLogin login) {
         return new TestConnections(Optional.empty(), Optional.of(login), Optional.empty());
     }
 
-    /** Connections with TLS. The files are read whenever a connection is made. */
+    /** Returns TLS connections that reload the files on every connect. */
     public static TestConnections tls(TlsFiles files) {
         return tls(new ClientTls(files, System::nanoTime), files.cert());
     }
 
-    /** Connections with TLS that the test can observe. */
+    /** Returns TLS connections that use the given TLS state, which the test can inspect. */
     public static TestConnections tls(ClientTls tls, Optional<Path> certificate) {
         return new TestConnections(Optional.of(tls), Optional.empty(), certificate);
     }
 
-    /** Connections with TLS and a new client certificate from the cluster's authority. */
+    /** Returns TLS connections with a new client certificate from the cluster's CA. */
     public static TestConnections tls(LocalCluster cluster) {
         IssuedCertificate client = cluster.certificates().issue("client", List.of("DNS:client"));
         return tls(new TlsFiles(
@@ -83,7 +82,6 @@ public final class TestConnections implements EtcdConnections {
         connections.checkNewConnection(endpoint, timeout);
     }
 
-    /** The connection to a member. */
     public EtcdConnection to(EtcdProcess member) {
         return get(member.clientUrl());
     }
@@ -92,7 +90,7 @@ public final class TestConnections implements EtcdConnections {
     public void close() {
         connections.close();
         eventLoops.shutdownGracefully(0, 2, TimeUnit.SECONDS).syncUninterruptibly();
-        // Not at once: the listeners of watches are still to be told that these have ended.
+        // Not shutdownNow(): watch listeners still have to be notified that their watches ended.
         executor.shutdown();
     }
 }

@@ -14,7 +14,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
 
-/** A cluster of one member with its own data, which serves the addresses of a member that was stopped. */
+/** An unrelated single-member cluster that listens on the addresses of a stopped member. */
 public final class UnrelatedCluster implements AutoCloseable {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(30);
@@ -28,21 +28,21 @@ public final class UnrelatedCluster implements AutoCloseable {
     }
 
     /**
-     * Starts the cluster, and waits until it serves.
+     * Starts the cluster and waits until it is healthy.
      *
      * @param directory an empty directory for its data
      */
     public static UnrelatedCluster startAtAddressOf(EtcdProcess member, Path directory) {
-        // As at the member's own start: the kernel kills it with this test.
+        // The kernel kills the process when the test JVM exits.
         List<String> command = new ArrayList<>(List.of("setpriv", "--pdeathsig", "KILL"));
         command.addAll(member.command());
         // If a flag is given twice, etcd uses the last one.
         command.addAll(List.of(
-                "--name=stranger",
+                "--name=unrelated",
                 "--data-dir=" + directory.resolve("data"),
-                "--initial-cluster=stranger=" + member.peerUrl(),
+                "--initial-cluster=unrelated=" + member.peerUrl(),
                 "--initial-cluster-state=new",
-                "--initial-cluster-token=stranger"));
+                "--initial-cluster-token=unrelated"));
         Process process;
         try {
             process = new ProcessBuilder(command)
@@ -52,7 +52,7 @@ public final class UnrelatedCluster implements AutoCloseable {
         } catch (IOException e) {
             throw new UncheckedIOException(e);
         }
-        Await.until("the stranger serves at " + member.clientUrl(), TIMEOUT, member::isHealthy);
+        Await.until("the unrelated cluster is healthy at " + member.clientUrl(), TIMEOUT, member::isHealthy);
         try (TestConnections connections = TestConnections.plain()) {
             return new UnrelatedCluster(process, connections.to(member).status(TIMEOUT));
         } catch (EtcdException e) {
@@ -74,7 +74,7 @@ public final class UnrelatedCluster implements AutoCloseable {
         process.destroyForcibly();
         try {
             if (!process.waitFor(TIMEOUT.toSeconds(), TimeUnit.SECONDS)) {
-                throw new AssertionError("the stranger does not end");
+                throw new AssertionError("the unrelated etcd did not exit");
             }
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();

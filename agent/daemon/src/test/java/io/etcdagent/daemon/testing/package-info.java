@@ -1,4 +1,4 @@
-/** Real etcd members and agents for tests, with ways to break them and to observe them from outside. */
+/** Fakes, fixtures and JUnit extensions shared by the tests of the daemon. */
 @NullMarked
 package io.etcdagent.daemon.testing;
 
