@@ -3,10 +3,10 @@ package io.etcdagent.protocol;
 import io.avaje.jsonb.Json;
 
 /**
- * The body of {@code POST /v1/rollback/accept}, which declares that the cluster was restored on purpose.
+ * The body of {@code POST /v1/rollback/accept}, which confirms that the cluster was restored intentionally.
  *
- * @param reason for the audit log
- * @param force whether the sender vouches for what the agent cannot determine: that unreachable members of the previous
+ * @param reason the reason for the audit log
+ * @param force whether the caller confirms what the agent cannot verify: that unreachable members of the previous
  *     cluster are down, and that members whose hashes cannot be compared have the same data
  */
 @Json

@@ -5,11 +5,11 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The answer to {@code POST /v1/rollback/accept}.
+ * The response to {@code POST /v1/rollback/accept}.
  *
  * @param revision the revision at which the members' data was compared
- * @param excluded the names of the members that did not respond. Their data is not accepted
- * @param abortedRollout the ID of the rollout that was running or paused; absent if there was none
+ * @param excluded the names of the members that did not respond, whose data is not accepted
+ * @param abortedRollout the ID of the rollout that was running or paused, if any
  */
 @Json
 public record AcceptedRollback(

@@ -3,18 +3,17 @@ package io.etcdagent.protocol;
 import io.avaje.jsonb.Json;
 import java.util.List;
 
-/** The active alarms, on which all members agree. */
+/** The response to {@code GET /v1/alarms}. */
 @Json
 public record AlarmsView(List<AlarmView> alarms) {
 
     /**
-     * An active alarm of the cluster.
+     * An active cluster alarm.
      *
-     * @param memberId the member that etcd names for the alarm
-     * @param memberName the member's name; empty if no member has that id
-     * @param alarm {@code NOSPACE}, {@code CORRUPT}, or the number of an alarm that the agent does not know
-     * @param description what it means, in a sentence for an operator
-     * @param remedy what to do next
+     * @param memberId the member for which etcd raised the alarm
+     * @param memberName the member name, or empty if no member has this ID
+     * @param alarm {@code NOSPACE}, {@code CORRUPT}, or the numeric value of an unrecognized alarm
+     * @param remedy the suggested action
      */
     @Json
     public record AlarmView(String memberId, String memberName, String alarm, String description, String remedy) {}

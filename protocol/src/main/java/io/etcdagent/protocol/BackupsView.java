@@ -5,13 +5,14 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The backups on this node, newest first, and the newest of the cluster.
+ * The response to {@code GET /v1/backups}.
  *
- * @param directory where the backups of this node are
- * @param intervalSeconds how often the cluster makes one; absent if it does so only on request
- * @param latest absent while none is known
- * @param task the last task that was requested since this agent started
- * @param error what keeps this node from making backups, or from copying them to another place
+ *
+ * @param intervalSeconds the backup interval, or null if no backups are scheduled
+ * @param latest the latest backup of the cluster, or null if none is recorded
+ * @param backups the backups on this node, latest first
+ * @param task the most recently requested task since the agent started
+ * @param error the error that prevents this node from creating or exporting backups, if any
  */
 @Json
 public record BackupsView(
@@ -22,21 +23,21 @@ public record BackupsView(
         @Nullable BackupTask task,
         @Nullable String error) {
 
-    /** The newest good backup of the cluster, which may be on another host. */
+    /** The latest valid backup of the cluster, which may be on another host. */
     @Json
     public record LatestBackup(String memberId, String memberName, String host, String file, long ageSeconds) {}
 
     /**
      * A backup on this node.
      *
-     * @param startedAt ISO 8601
-     * @param revision the newest revision in it
+     *
+     * @param revision the latest revision in the backup
      */
     @Json
     public record BackupView(String file, String startedAt, long revision, long bytes, boolean corrupt) {}
 
     /**
-     * A request to make a backup, or to verify the existing ones.
+     * A requested backup or verification.
      *
      * @param state running, succeeded or failed
      */

@@ -5,16 +5,14 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The answer to {@code GET /v1/diagnosis}: why the member of this node is down or sick.
+ * The response to {@code GET /v1/diagnosis}, which explains why the local member is down or unhealthy.
  *
- * @param memberId empty until the member has answered once
- * @param healthy whether the member is healthy; if not, and there are no findings, the cause is not known
- * @param summary the state of unit and member
- * @param findings what is wrong, the cause first
- * @param ruledOut failures that etcd's log mentions, but that do not apply, or no longer
- * @param logTail the newest lines of etcd's log, the oldest first
- * @param skippedChecks what could not be checked, each with the reason
- * @param checkedAt ISO 8601
+ * @param memberId the member ID, or empty until the member has responded once
+ * @param healthy whether the member is healthy. If it is not and there are no findings, the cause is unknown
+ * @param summary the state of the unit and the member
+ * @param findings the problems found, root cause first
+ * @param logTail the last lines of etcd's log, oldest first
+ * @param skippedChecks the checks that could not be performed, each with its reason
  */
 @Json
 public record DiagnosisReport(
@@ -30,15 +28,12 @@ public record DiagnosisReport(
         String checkedAt) {
 
     /**
-     * Something that is wrong with the member, its cluster or its host.
+     * A problem with the member, the cluster or the host.
      *
-     * @param id names the failure, and is the same in every version of the agent
-     * @param diagnosis what is wrong
-     * @param evidence the line of etcd's log that shows it, shortened; absent if it was found elsewhere
-     * @param reasons why that is believed
-     * @param nextSteps what to do next
-     * @param avoid what not to do
-     * @param recovery whether replacing the member helps
+     * @param id the wire name of a {@link DiagnosisId}, which is stable across versions
+     * @param evidence the truncated line from etcd's log, or null if the finding is not based on the log
+     * @param reasons the observations that support the diagnosis
+     * @param avoid the actions to avoid
      */
     @Json
     public record FindingView(
@@ -55,23 +50,23 @@ public record DiagnosisReport(
         }
     }
 
-    /** Whether {@code recover}, which replaces the member, helps with a finding. */
+    /** Whether to resolve a finding with {@code recover}, which replaces the member. */
     public enum RecoveryAdvice implements WireEnum {
-        /** It fixes this. */
+        /** Replacing the member fixes the problem. */
         RECOMMENDED,
 
-        /** It does not help, because the cause is elsewhere. */
+        /** The cause is elsewhere, so replacing the member does not help. */
         NOT_RECOMMENDED,
 
-        /** An operator has to decide, because the agent does not know enough. */
+        /** The agent has too little information to decide. */
         OPERATOR_DECISION
     }
 
     /**
-     * A failure that etcd's log mentions, but that does not apply, or no longer.
+     * A failure that appears in etcd's log but does not currently apply.
      *
-     * @param line the line of the log, shortened
-     * @param reason why it does not apply
+     * @param line the truncated log line
+     * @param reason the reason why the failure does not apply
      */
     @Json
     public record RuledOutView(String id, String line, String reason) {}

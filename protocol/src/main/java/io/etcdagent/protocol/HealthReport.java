@@ -6,12 +6,12 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The answer to {@code GET /v1/health}.
+ * The response to {@code GET /v1/health}.
  *
- * @param verdict the worse of the verdicts on the cluster and on this node
- * @param disruption the member that is down on purpose, or may be, as last read from etcd; absent if there is none
- * @param rollout the rollout that is running or paused, as last read from etcd
- * @param checks the detailed checks, without those that are turned off
+ * @param verdict the worse of the cluster verdict and the node verdict
+ * @param disruption the disruption record as last read from etcd, if any
+ * @param rollout the running or paused rollout as last read from etcd, if any
+ * @param checks the detailed checks, excluding disabled ones
  */
 @Json
 public record HealthReport(
@@ -35,14 +35,14 @@ public record HealthReport(
     }
 
     /**
-     * Whether the worst finding is this node's first reason, rather than the cluster's. A stale report proves nothing
-     * about the cluster.
+     * Returns whether the headline should come from the node rather than the cluster. This includes a stale report,
+     * whose cluster verdict cannot be trusted.
      */
     public static boolean isNodeWorse(ClusterHealth cluster, NodeHealth node) {
         return node.stale() || cluster.verdict().worst(node.verdict()) != cluster.verdict();
     }
 
-    /** A report without detailed checks. */
+    /** Creates a report without detailed checks. */
     public HealthReport(
             ClusterHealth cluster,
             List<MemberHealth> members,
@@ -53,24 +53,24 @@ public record HealthReport(
     }
 
     /**
-     * The cluster as this node's agent saw it last.
+     * The health of the cluster as last observed by this agent.
      *
-     * @param id the cluster's id; absent until a member has reported it
-     * @param reasons why the verdict is not healthy, the worst first; empty if it is healthy
+     * @param id the cluster ID, or null until a member has reported it
+     * @param reasons the reasons why the cluster is not healthy, most severe first
      */
     @Json
     public record ClusterHealth(@Nullable String id, Verdict verdict, List<String> reasons) {}
 
     /**
-     * A member, as it answered when it was asked directly.
+     * The result of probing a member directly.
      *
-     * @param endpoint the client URL that was asked; absent if it has none
-     * @param raftIndex the newest entry in its log; 0 if it did not answer
-     * @param raftAppliedIndex the newest entry applied to its data; 0 if it did not answer
-     * @param dbSize the size of its backend file in bytes
-     * @param dbSizeInUse how many of these bytes contain data
-     * @param version etcd's version; empty if it did not answer
-     * @param error what went wrong; absent if it is healthy
+     * @param endpoint the probed client URL, or null if the member has none
+     * @param raftIndex the index of the latest Raft entry, or 0 if the member did not respond
+     * @param raftAppliedIndex the index of the latest applied entry, or 0 if the member did not respond
+     * @param dbSize the size of the database file in bytes
+     * @param dbSizeInUse the number of bytes in use in the database file
+     * @param version the etcd version, or empty if the member did not respond
+     * @param error the error, or null if the member is healthy
      */
     @Json
     public record MemberHealth(
@@ -87,36 +87,34 @@ public record HealthReport(
             String version,
             @Nullable String error) {}
 
-    /** How one member answered when it was asked directly. */
+    /** The health of a single member. */
     public enum MemberVerdict implements WireEnum {
-        /** A linearizable read through this very member succeeded. */
+        /** A linearizable read through this member succeeded. */
         HEALTHY,
 
-        /** It answered, but something is wrong; see its error. */
+        /** The member responded but is not healthy. See {@link MemberHealth#error()}. */
         UNHEALTHY,
 
-        /** Nothing answered on any of its client URLs. */
+        /** None of the member's client URLs responded. */
         UNREACHABLE,
 
-        /** It was added to the cluster and has not joined yet. */
+        /** The member was added to the cluster but has not joined yet. */
         UNSTARTED,
 
         /**
-         * Its disk was rolled back, now or before its last start. Writes that it acknowledged may be missing, and it
-         * may have voted twice. The verdict stays, however well the member answers, until another member has replaced
-         * it.
+         * The member's disk was restored to an earlier state, so it may have lost acknowledged writes or voted twice.
+         * This verdict persists until the member is replaced.
          */
         ROLLED_BACK
     }
 
     /**
-     * This node and its agent.
+     * The health of this node and its agent.
      *
-     * @param memberId the local member's id; absent until it has answered once
-     * @param checkedAt when the report was made
-     * @param ageMillis the age of the report when the answer was given, by a monotonic clock
-     * @param stale whether the agent's last check is too old, so that the verdicts cannot be trusted
-     * @param externalChange the newest change of etcd's unit that this agent did not make; absent if none is known
+     * @param memberId the local member ID, or null until the member has responded once
+     * @param ageMillis the age of the report when the response was sent, measured with a monotonic clock
+     * @param stale whether the latest check is too old for the verdicts to be trusted
+     * @param externalChange the latest start or stop of the etcd unit that this agent did not cause, if any
      */
     @Json
     public record NodeHealth(
@@ -135,11 +133,11 @@ public record HealthReport(
     /**
      * The unit that runs etcd on this node.
      *
-     * @param kind {@code systemd} or {@code child-process}
-     * @param activeState systemd's ActiveState: active, activating, inactive, failed, ...
-     * @param invocationId identifies this run of etcd; each start has another one
-     * @param since when it reached its state, ISO 8601; absent if that is not known
-     * @param mainPid 0 if no process is running
+     * @param kind {@code systemd}, or {@code child-process} in tests and the quickstart
+     * @param activeState the systemd ActiveState, such as active, activating, inactive or failed
+     * @param invocationId the systemd invocationId ID, which changes on every start
+     * @param since the time of the last state change, if available
+     * @param mainPid the main process ID, or 0 if no process is running
      */
     @Json
     public record UnitView(
@@ -152,36 +150,29 @@ public record HealthReport(
             long mainPid,
             String result) {}
 
-    /**
-     * A start or an end of etcd on this node that its agent did not cause.
-     *
-     * @param kind what happened
-     * @param detectedAt when the agent saw it, ISO 8601
-     * @param message one line for an operator
-     */
+    /** A start or stop of the local etcd that the agent did not cause. */
     @Json
     public record ExternalChange(ExternalChangeKind kind, String detectedAt, String message) {}
 
-    /** How etcd was changed without its agent. */
+    /** The type of an {@link ExternalChange}. */
     public enum ExternalChangeKind implements WireEnum {
-        /** The machine was booted, and etcd with it. */
+        /** The host rebooted and etcd started again. */
         REBOOTED,
-        /** Another run of etcd has replaced the one that was known. */
+        /** A new invocation of etcd replaced the previous one. */
         RESTARTED,
-        /** The run of etcd that was known is over, and no other one has begun. */
+        /** The previous invocation ended and no new one has started. */
         STOPPED
     }
 
     /**
-     * A detailed check, of something that operators of etcd usually watch. It does not affect gates. A critical one degrades the node.
+     * The result of a detailed health check. Checks do not affect gates, but a critical check degrades the node.
      *
-     * @param id stable, for programs
-     * @param message what was found, in a sentence
-     * @param value the worst value that was found, in the unit; absent if there is nothing to count
-     * @param threshold where the warning begins, in the unit; absent if anything found is a warning
-     * @param unit {@code percent}, {@code seconds} or {@code count}
-     * @param rationale why the threshold is where it is by default
-     * @param remedy what to do next; absent if there is nothing to do
+     * @param id a stable identifier
+     * @param value the worst measured value, or null if the check has no numeric value
+     * @param threshold the warning threshold, or null if any occurrence is a warning
+     * @param unit the unit of value and threshold: {@code percent}, {@code seconds} or {@code count}
+     * @param rationale the rationale for the default threshold
+     * @param remedy the suggested action, if any
      */
     @Json
     public record CheckView(
@@ -194,18 +185,18 @@ public record HealthReport(
             String rationale,
             @Nullable String remedy) {}
 
-    /** The result of a detailed check. */
+    /** The severity of a check result. */
     public enum CheckState implements WireEnum {
-        /** Within its threshold. */
+        /** The value is within the threshold. */
         OK,
 
-        /** Beyond its threshold. An operator should look at it, but nothing fails yet. */
+        /** The value is beyond the threshold but is not causing failures yet. */
         WARNING,
 
-        /** So far beyond it that etcd fails, or soon will. */
+        /** etcd is failing or is about to fail. */
         CRITICAL,
 
-        /** The check was not possible, and says why. */
+        /** The check could not be performed. The message gives the reason. */
         UNKNOWN
     }
 }

@@ -5,9 +5,8 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
- * One line of an answer about the data in etcd, with exactly one of these components. The first line has the head, and
- * the last one the end or a problem. The lines between them have keys, tables, leases or events. An answer without such
- * a last line was cut off.
+ * One line of a data stream. Exactly one component is set. A stream consists of a header, any number of keys, tables,
+ * leases or events, and finally a trailer or a problem. A stream without that last line is truncated.
  */
 @Json
 public record InspectLine(
@@ -48,28 +47,23 @@ public record InspectLine(
     }
 
     /**
-     * The source of an answer about the data in etcd.
+     * The first line of a data stream.
      *
-     * @param memberId the member that answered
-     * @param revision at which everything was read; for a watch, the revision after which changes are sent; 0 for
-     *     leases, which have none
-     * @param stale whether the member answered alone, from the data that it has applied, which may be old
+     * @param memberId the member that served the read
+     * @param revision the revision of the read. For a watch, changes after this revision are sent. 0 for leases
+     * @param stale whether the read was serializable, so that the data may be stale
      */
     @Json
     public record InspectHeader(String clusterId, String memberId, long revision, boolean stale) {}
 
     /**
-     * A key at one revision.
+     * A key at a specific revision.
      *
-     * @param name its bytes, in base64
-     * @param createRevision the revision of the write that created it
-     * @param modRevision the revision of its newest write
-     * @param version how often it was written since it was created
-     * @param lease the lease to which it belongs; absent if it has none
-     * @param size the length of the value in bytes; absent if it was not requested, or the value is longer than the
-     *     agent accepts
-     * @param value the first bytes of the value, in base64, as many as were requested; {@code size} shows whether that
-     *     is all
+     * @param name the base64-encoded key
+     * @param version the number of writes since the key was created
+     * @param lease the ID of the attached lease, if any
+     * @param size the value size in bytes, or null if it was not requested or the value exceeds the agent's limit
+     * @param value the base64-encoded value, truncated to the requested length
      */
     @Json
     public record KeyView(
@@ -82,8 +76,9 @@ public record InspectLine(
             @Nullable String value) {}
 
     /**
-     * The keys under one prefix.
+     * Statistics for the keys under a prefix.
      *
+     * <<<<<<< ours
      * @param prefix its bytes, in base64
      * @param depth how many levels the prefix is below the requested one, which has 0
      * @param keys how many keys there are
@@ -91,6 +86,21 @@ public record InspectLine(
      * @param maxModRevision the revision of the newest write to any of them
      * @param mergedTables how many small tables within the prefix are combined here, because they are not listed one by one;
      *     absent for a single table
+     * ||||||| base
+     * @param prefix its bytes, in base64
+     * @param depth how many levels the prefix is below the requested one, which has 0
+     * @param keys how many keys there are
+     * @param bytes the size of keys and values together
+     * @param newestRevision the revision of the newest write to any of them
+     * @param folded how many small tables within the prefix are combined here, because they are not listed one by one;
+     *     absent for a single table
+     * =======
+     * @param prefix the base64-encoded prefix
+     * @param depth the number of levels below the requested prefix
+     * @param keys the number of keys
+     * @param bytes the total size of the keys and values
+     * @param mergedTables the number of small tables merged into this entry, or null for a single table
+     * >>>>>>> theirs
      */
     @Json
     public record TableView(
@@ -104,10 +114,9 @@ public record InspectLine(
     /**
      * A lease.
      *
-     * @param grantedSeconds the time for which it was granted; absent if only its id is known
-     * @param remainingSeconds the time until it expires
-     * @param keys the names of its keys, in base64
-     * @param error why something is absent
+     * @param grantedSeconds the granted TTL, or null if only the ID is available
+     * @param keys the attached keys, base64-encoded
+     * @param error the reason why fields are missing
      */
     @Json
     public record LeaseView(
@@ -118,24 +127,23 @@ public record InspectLine(
             @Nullable String error) {}
 
     /**
-     * A change of a key.
+     * A change to a key.
      *
-     * @param key the key as it was written; for a deletion only its name and, as {@code modRevision}, the revision of
-     *     the deletion
+     * @param key the written key. For a deletion, only the name and {@code modRevision} are set
      */
     @Json
     public record EventView(EventKind kind, KeyView key) {}
 
-    /** How a key has changed. */
+    /** The type of a change to a key. */
     public enum EventKind implements WireEnum {
         PUT,
         DELETE
     }
 
     /**
-     * The end of a complete answer.
+     * The last line of a complete data stream.
      *
-     * @param count how many keys, tables, leases or events there were
+     * @param count the number of keys, tables, leases or events sent
      */
     @Json
     public record InspectTrailer(long count) {}

@@ -5,10 +5,10 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The answer to {@code GET /v1/lock}.
+ * The response to {@code GET /v1/lock}.
  *
- * @param holder absent if the lock is free
- * @param queue those who wait for the lock, in order
+ * @param holder the lock holder, or null if the lock is free
+ * @param queue the waiters, in queue order
  */
 @Json
 public record LockView(
@@ -17,13 +17,12 @@ public record LockView(
         @Nullable DisruptionView disruption) {
 
     /**
-     * The holder of the restart lock, or somebody who waits for it.
+     * A holder of the restart lock or a waiter.
      *
-     * @param key its key in etcd
-     * @param lease the lease of the key; absent if it has none
-     * @param createRevision its place in the queue: smaller is earlier
-     * @param memberId absent if the key was not made by an agent
-     * @param description one line; for a key that was not made by an agent, its value as it is
+     * @param key the lock key in etcd
+     * @param createRevision the create revision of the key, which determines the queue order
+     * @param memberId the member ID, or null if the key was not created by an agent
+     * @param description a one-line description, or the raw value if the key was not created by an agent
      */
     @Json
     public record HolderView(
@@ -40,10 +39,10 @@ public record LockView(
             String description) {}
 
     /**
-     * The record of the one member that is down on purpose.
+     * The disruption record, which identifies the one member that may be down for maintenance.
      *
-     * @param kind of the operation: a {@code stop} keeps the member down until {@code start}
-     * @param token the fencing token: the record's create revision
+     * @param kind the operation kind. A {@code stop} keeps the member down until {@code start}
+     * @param token the fencing token, which is the create revision of the record
      */
     @Json
     public record DisruptionView(

@@ -6,9 +6,9 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The answer to {@code GET /v1/members}: the member list, and how each member answered.
+ * The response to {@code GET /v1/members}.
  *
- * @param stale whether the list is from earlier, because no member returned a newer one
+ * @param stale whether the list is a cached copy because no member returned a current one
  */
 @Json
 public record MembersView(@Nullable String clusterId, List<MemberHealth> members, boolean stale, long ageMillis) {}

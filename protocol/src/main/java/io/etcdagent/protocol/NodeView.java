@@ -7,13 +7,12 @@ import io.etcdagent.protocol.LockView.DisruptionView;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The answer to {@code GET /v1/node}: an overview for operators.
+ * The response to {@code GET /v1/node}.
  *
- * @param operation the operation that is running on this node
- * @param disruption the member that is down on purpose, anywhere in the cluster, as it was read last
- * @param rollout the rollout that is running or paused
- * @param coordinationWarning what an earlier operation left over on this node, or why the rollout could not be read; absent if
- *     all is well
+ * @param operation the operation running on this node, if any
+ * @param disruption the disruption record as last read from etcd, if any
+ * @param rollout the running or paused rollout, if any
+ * @param coordinationWarning pending work from a previous operation on this node, or an error reading the rollout
  */
 @Json
 public record NodeView(

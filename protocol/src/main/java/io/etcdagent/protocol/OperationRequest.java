@@ -9,15 +9,15 @@ import org.jspecify.annotations.Nullable;
 /**
  * The body of {@code POST /v1/operations}.
  *
- * @param reason shown to everybody who checks the cluster meanwhile
- * @param hook the name of a step to run while etcd is down; {@link #REBOOT} reboots the host
- * @param settleSeconds how long the start gates must stay open, in seconds; 2 if absent
- * @param dryRun whether only to check the gates
- * @param allowOutage whether a cluster of one or two members may be down meanwhile
- * @param overrides names of soft gates that may be closed; they need a reason
- * @param keepRevisions to clear NOSPACE: how many revisions before the newest to keep; 0 if absent
- * @param cluster for a rebuild: the cluster's name, without which nothing is changed
- * @param backup for a rebuild: the backup to use, by its name or path; the member's own data if absent
+ * @param reason a one-line reason that is shown to other operators
+ * @param hook the name of a hook to run while etcd is down
+ * @param settleSeconds how long the start gates must pass continuously. Defaults to 2
+ * @param dryRun whether to only check the gates
+ * @param allowOutage whether to accept an outage of a one- or two-member cluster
+ * @param overrides the soft gates to override. Requires a reason
+ * @param keepRevisions the number of past revisions to keep when clearing NOSPACE. Defaults to 0
+ * @param cluster the cluster name, which confirms a rebuild
+ * @param backup the name or path of the backup to rebuild from. Defaults to the member's data
  */
 @Json
 public record OperationRequest(
@@ -32,18 +32,17 @@ public record OperationRequest(
         @Nullable String cluster,
         @Nullable String backup) {
 
-    /** The step that reboots the host. */
+    /** The hook that reboots the host. */
     public static final String REBOOT = "reboot";
 
-    /** Like {@link #REBOOT}, but nothing is done on a host that needs no reboot. */
+    /** Like {@link #REBOOT}, but the restart is skipped if the host does not need a reboot. */
     public static final String REBOOT_IF_REQUIRED = "reboot-if-required";
 
-    /** Whether a restart with that step reboots the host. */
     public static boolean isRebootHook(@Nullable String hook) {
         return REBOOT.equals(hook) || REBOOT_IF_REQUIRED.equals(hook);
     }
 
-    /** How long the start gates must stay open if a request has these {@code settleSeconds}. */
+    /** Converts {@code settleSeconds} to a duration, applying the default if it is null. */
     public static Duration settleTime(@Nullable Double seconds) {
         return seconds == null ? Duration.ofSeconds(2) : Duration.ofMillis(Math.round(seconds * 1000));
     }

@@ -2,18 +2,17 @@ package io.etcdagent.protocol;
 
 /** The state of an operation. */
 public enum OperationState implements WireEnum {
-    /** Not ended yet. */
     RUNNING,
 
-    /** It was carried out and verified. */
+    /** Completed and verified. */
     SUCCEEDED,
 
-    /** A gate was closed, and nothing was stopped. */
+    /** A gate failed before anything was stopped. */
     REFUSED,
 
-    /** Somebody cancelled it before anything was stopped. */
+    /** Canceled on request before anything was stopped. */
     CANCELED,
 
-    /** It ended in any other way; its message says what is left to do. */
+    /** Any other outcome. The message describes what remains to be done. */
     FAILED
 }

@@ -5,14 +5,14 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
- * One operation on this node.
+ * An operation on this node.
  *
- * @param phase the phase that it is in, or in which it ended
- * @param message one line for an operator
- * @param requestedBy who requested it, as the agent saw them
- * @param gates the gates that refused it, that it waits for, or that were overridden; otherwise empty
- * @param dbSize for a defragmentation that succeeded
- * @param notice the structured form of the message, once the operation has ended
+ * @param phase the current or final phase
+ * @param message a one-line status
+ * @param requestedBy the caller, as identified by the agent
+ * @param gates the gates that refused the operation, are being waited for, or were overridden
+ * @param dbSize the result of a successful defragmentation
+ * @param notice the structured form of the message, once the operation has finished
  */
 @Json
 public record OperationView(
@@ -31,7 +31,7 @@ public record OperationView(
         @Nullable DbSizeChange dbSize,
         @Nullable Notice notice) {
 
-    /** The size of a member's backend file before and after it was defragmented, in bytes. */
+    /** The size of a member's database file before and after defragmentation. */
     @Json
     public record DbSizeChange(long bytesBefore, long bytesAfter) {}
 }

@@ -5,12 +5,12 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
- * An error in the form of RFC 9457, served as {@code application/problem+json}.
+ * An RFC 9457 problem document, served as {@code application/problem+json}.
  *
- * @param type a URI reference that names the kind of problem and never changes its meaning
- * @param detail what happened, what it means, and what to do next
- * @param gates for a refusal, the closed gates
- * @param conflict for a conflict, the operation or the rollout that is in the way; absent if it is something else
+ * @param type a stable URI reference that identifies the problem type
+ * @param detail the error, its cause and the suggested next step
+ * @param gates the failed gates, if the request was refused by gates
+ * @param conflict the conflicting operation or rollout, if any
  * @param notice the structured form of the detail, if an operation or a rollout was refused
  */
 @Json
@@ -29,11 +29,11 @@ public record Problem(
     }
 
     /**
-     * What is in the way of a request: an operation of this node, or the rollout of the cluster.
+     * The local operation or the rollout that conflicts with a request.
      *
-     * @param kind the word of the {@link OperationKind} or the {@link RolloutKind}
-     * @param state the word of the {@link OperationState} or the {@link RolloutState} when the request was refused
-     * @param location the path where it can be read; with {@code /events} after it, it can be followed
+     * @param kind the wire name of the {@link OperationKind} or {@link RolloutKind}
+     * @param state the wire name of the {@link OperationState} or {@link RolloutState} at the time of the refusal
+     * @param location the path of the resource. Append {@code /events} to follow it
      */
     @Json
     public record ConflictView(String id, String kind, String state, String location) {

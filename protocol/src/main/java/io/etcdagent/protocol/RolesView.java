@@ -3,20 +3,21 @@ package io.etcdagent.protocol;
 import io.avaje.jsonb.Json;
 import java.util.List;
 
-/** The roles in etcd. */
+/** The response to {@code GET /v1/roles}. */
 @Json
 public record RolesView(List<RoleView> roles) {
 
-    /** A role of etcd, and what it permits. */
+    /** An etcd role and its permissions. */
     @Json
     public record RoleView(String name, List<PermissionView> permissions) {}
 
     /**
-     * What a role permits.
+     * A permission on a key range.
      *
      * @param access {@code read}, {@code write} or {@code readwrite}
-     * @param key the first key, in base64
-     * @param rangeEnd the key after the last one, in base64: empty for the first key alone, a zero byte for no end
+     * @param key the first key, base64-encoded
+     * @param rangeEnd the exclusive rangeEnd of the range, base64-encoded. Empty for a single key, or a zero byte for an
+     *     unbounded range
      */
     @Json
     public record PermissionView(String access, String key, String rangeEnd) {}

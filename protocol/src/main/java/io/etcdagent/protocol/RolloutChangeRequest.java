@@ -6,10 +6,10 @@ import org.jspecify.annotations.Nullable;
 /**
  * The body of {@code POST /v1/rollouts/current/pause}, {@code resume} and {@code abort}.
  *
- * @param rollout the id of the rollout; the request is refused if another one is current; absent for the current one
- * @param reason why, in one line, for everybody who looks later
- * @param pausedSince the time of the pause that is meant; the request is refused if the rollout was paused again since;
- *     absent for any pause
+ * @param rollout the expected rollout ID. If set, the request is refused if another rollout is current
+ * @param reason a one-line reason that is shown to other operators
+ * @param pausedSince the start of the expected pause. If set, the request is refused if the rollout has been paused
+ *     again
  */
 @Json
 public record RolloutChangeRequest(
@@ -17,7 +17,7 @@ public record RolloutChangeRequest(
         @Nullable String reason,
         @Nullable String pausedSince) {
 
-    /** For any pause of the rollout. */
+    /** Creates a request that applies to any pause. */
     public RolloutChangeRequest(@Nullable String rollout, @Nullable String reason) {
         this(rollout, reason, null);
     }

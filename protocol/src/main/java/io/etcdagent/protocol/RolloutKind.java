@@ -1,10 +1,10 @@
 package io.etcdagent.protocol;
 
-/** What a rollout does to each member. */
+/** The operation that a rollout runs on each member. */
 public enum RolloutKind implements WireEnum {
-    /** Restart it, as {@link OperationKind#RESTART}. */
+    /** See {@link OperationKind#RESTART}. */
     RESTART,
 
-    /** Shrink its backend file, as {@link OperationKind#DEFRAGMENT}. */
+    /** See {@link OperationKind#DEFRAGMENT}. */
     DEFRAGMENT
 }

@@ -6,14 +6,14 @@ import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The body of {@code POST /v1/rollouts}; reason, between and settleSeconds are those of {@link OperationRequest}.
+ * The body of {@code POST /v1/rollouts}. See {@link OperationRequest} for the fields that both have in common.
  *
- * @param kind what is done to each member; a restart if absent
- * @param members names or hexadecimal ids of the members; all voters if absent
- * @param ifVersionOlderThan skip members that report this version of etcd or a newer one
- * @param failureBudget how many members may fail without a pause
- * @param dryRun whether only to plan it and check every gate; nothing is written then
- * @param window no member is stopped outside of this time, such as {@code Sat 02:00-05:00}; at any time if absent
+ * @param kind the operation to run on each member. Defaults to a restart
+ * @param members the member names or hexadecimal IDs. Defaults to all voters
+ * @param ifVersionOlderThan if set, members that run this etcd version or a later one are skipped
+ * @param failureBudget the number of members that may fail without pausing the rollout
+ * @param dryRun whether to only plan the rollout and check the gates
+ * @param window the maintenance window, such as {@code Sat 02:00-05:00}, outside which no member is stopped
  */
 @Json
 public record RolloutRequest(

@@ -2,21 +2,21 @@ package io.etcdagent.protocol;
 
 /** The state of a rollout. */
 public enum RolloutState implements WireEnum {
-    /** The result of a dry run. Nothing was written, and nothing will be done. */
+    /** The result of a dry run. Nothing was written to etcd. */
     PLANNED,
 
-    /** The agents carry it out. */
+    /** The agents are executing the rollout. */
     RUNNING,
 
-    /** A member failed or somebody paused it; nothing more is stopped. */
+    /** Paused on request or by a failure. No further member is stopped. */
     PAUSED,
 
-    /** Every member was restarted or defragmented, and verified; or it was skipped. */
+    /** Every member was completed and verified, or skipped. */
     SUCCEEDED,
 
-    /** It is over, and some members failed, but not more than its failure budget allows. */
+    /** Finished with member failures within the failure budget. */
     FAILED,
 
-    /** Somebody aborted it. */
+    /** Aborted on request. */
     ABORTED
 }

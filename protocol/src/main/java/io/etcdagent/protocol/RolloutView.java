@@ -6,20 +6,15 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A rollout. Each line of {@code GET /v1/rollouts/current/events} is one, in its state after a change.
+ * The state of a rollout. {@code GET /v1/rollouts/current/events} sends one after each change. See {@link
+ * RolloutRequest} for the options.
  *
- * @param hook the step that is run on each node while its etcd is down
- * @param settleMillis how long the start gates must hold for each member
- * @param failureBudget how many members may fail without a pause
- * @param ifVersionOlderThan members of this version of etcd or a newer one are skipped
- * @param window its maintenance window, as the request gave it
- * @param pause who paused it and why, while it is paused
- * @param notes its maintenance window, if it has one, and members that joined the cluster or were removed since it
- *     started
- * @param gates for a plan only: every gate, as it is now
- * @param members in the order in which they are planned now
- * @param revision the revision of etcd's store at its newest change. A later state never has a smaller one, whichever
- *     agent reports it. 0 for a plan, which is not in etcd
+ *
+ * @param pause the details of the pause, or null unless the rollout is paused
+ * @param notes notes on the maintenance window and on membership changes since the start
+ * @param gates for a dry run, the current result of every gate
+ * @param members the members in their currently planned order
+ * @param revision the etcd revision of the latest change, which is monotonic across agents. 0 for a dry run
  */
 @Json
 public record RolloutView(
@@ -43,27 +38,26 @@ public record RolloutView(
         long revision) {
 
     /**
-     * Whether it is over or paused, and no member is still being brought back. Then the agents do nothing until
-     * somebody changes it, and they end the streams of its events.
+     * Returns whether the rollout is finished or paused and no member is in progress. The agents take no action on an
+     * idle rollout and end its event streams.
      */
     public boolean isIdle() {
         return state != RolloutState.RUNNING
                 && membersInState(RolloutMemberState.RUNNING).isEmpty();
     }
 
-    /** Its members in one state. */
     public List<RolloutMemberView> membersInState(RolloutMemberState memberState) {
         return members.stream().filter(member -> member.state() == memberState).toList();
     }
 
     /**
-     * One member in a rollout.
+     * The progress of one member in a rollout.
      *
-     * @param phase the phase in which its operation is, or in which it ended
-     * @param message one line: what is happening, how it ended, or, in a plan, why it has this position
-     * @param gates those that it is waiting for, or that refused it
-     * @param log for a member that failed: the newest lines of etcd's log, oldest first
-     * @param dbSize for a member that was defragmented
+     * @param phase the current or final phase of the member's operation
+     * @param message the current activity, the result or, in a dry run, the reason for the member's position
+     * @param gates the gates that are being waited for or that refused the operation
+     * @param log for a failed member, the last lines of etcd's log, oldest first
+     * @param dbSize the result of a successful defragmentation
      */
     @Json
     public record RolloutMemberView(
@@ -80,28 +74,28 @@ public record RolloutView(
 
     /** The state of one member in a rollout. */
     public enum RolloutMemberState implements WireEnum {
-        /** Its turn has not come. */
+        /** Not started yet. */
         PENDING,
 
-        /** Its agent is working on it. */
+        /** The member's agent is running the operation. */
         RUNNING,
 
-        /** Done and verified. */
+        /** Completed and verified. */
         SUCCEEDED,
 
-        /** Its operation failed or was refused. */
+        /** The operation failed or was refused. */
         FAILED,
 
-        /** Left out by a rule that its message names: its etcd is new enough, or it was removed from the cluster. */
+        /** Skipped for the reason given in the message, such as a recent etcd version or removal from the cluster. */
         SKIPPED
     }
 
     /**
-     * Who paused a rollout, why and when.
+     * The details of a pause.
      *
-     * @param pausedBy who requested it, as the agent saw them, or the agent that met a failure
-     * @param reason one line; empty if none was given
-     * @param since by the clock of the agent that wrote it
+     * @param pausedBy the caller, or the agent that detected a failure
+     * @param reason a one- line reason, or empty if none was given
+     * @param since the time of the pause, according to the agent that recorded it
      */
     @Json
     public record RolloutPause(String pausedBy, String reason, String since) {}

@@ -3,7 +3,7 @@ package io.etcdagent.protocol;
 import java.net.URLEncoder;
 import java.nio.charset.StandardCharsets;
 
-/** The paths, headers and media types of the API, for both sides. */
+/** The API paths, headers and media types shared by client and server. */
 public final class Routes {
 
     public static final String HEALTH = "/v1/health";
@@ -20,7 +20,7 @@ public final class Routes {
     public static final String ROLLOUTS = "/v1/rollouts";
     public static final String ROLLOUT = ROLLOUTS + "/current";
 
-    /** Comes after the path of an operation, or of the rollout, to follow its events. */
+    /** The suffix that selects the event stream of an operation or rollout. */
     public static final String EVENTS = "/events";
 
     public static final String ROLLOUT_EVENTS = ROLLOUT + EVENTS;
@@ -30,7 +30,7 @@ public final class Routes {
 
     public static final String BACKUPS = "/v1/backups";
 
-    /** The usual path for Prometheus. */
+    /** The default Prometheus scrape path. */
     public static final String METRICS = "/metrics";
 
     public static final String KEYS = "/v1/keys";
@@ -41,15 +41,14 @@ public final class Routes {
     public static final String WATCH = "/v1/watch";
     public static final String SNAPSHOT = "/v1/snapshot";
 
-    /** The header with a key that the client chooses. A POST with the same key has an effect only once. */
+    /** The header with a client-chosen key. Repeating a POST with the same key has no additional effect. */
     public static final String IDEMPOTENCY_KEY = "Idempotency-Key";
 
     public static final String JSON = "application/json";
 
-    /** One JSON document per line; a reader skips empty lines, which only show that the stream is alive. */
+    /** One JSON document per line. Empty lines are heartbeats. */
     public static final String JSON_LINES = "application/x-ndjson";
 
-    /** For a backend file. */
     public static final String OCTET_STREAM = "application/octet-stream";
 
     /** RFC 9457, section 3. */
@@ -57,7 +56,7 @@ public final class Routes {
 
     private Routes() {}
 
-    /** The path of an operation. Whatever an operator typed as its id, the path cannot lead to another route. */
+    /** Returns the path of an operation. The ID is encoded, so user input cannot select another route. */
     public static String operation(String id) {
         return OPERATIONS + '/' + percentEncode(id.getBytes(StandardCharsets.UTF_8));
     }
@@ -66,15 +65,14 @@ public final class Routes {
         return operation(id) + EVENTS;
     }
 
-    /** The path of a key, which may contain any bytes. */
+    /** Returns the path of a key, which may contain arbitrary bytes. */
     public static String key(byte[] key) {
         return KEYS + '/' + percentEncode(key);
     }
 
-    /** Encodes any bytes for a path segment or for the value of a query parameter. */
+    /** Encodes arbitrary bytes as a path segment or a query parameter value. */
     public static String percentEncode(byte[] bytes) {
-        // The JDK's encoder is for forms, where a plus sign is a space. And a segment that has only dots would mean a
-        // parent path.
+        // URLEncoder implements form encoding, which turns a space into "+". Dots are encoded to avoid ".." segments.
         return URLEncoder.encode(new String(bytes, StandardCharsets.ISO_8859_1), StandardCharsets.ISO_8859_1)
                 .replace("+", "%20")
                 .replace(".", "%2E");

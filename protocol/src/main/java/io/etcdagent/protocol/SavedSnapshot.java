@@ -3,10 +3,10 @@ package io.etcdagent.protocol;
 import io.avaje.jsonb.Json;
 
 /**
- * A complete and verified snapshot in a file.
+ * A complete and verified snapshot file.
  *
- * @param bytes the size of the file: the backend file, and 32 bytes after it
- * @param sha256 of the whole file in lower-case hexadecimal, as {@code sha256sum} prints it
+ * @param bytes the file size, including the 32-byte checksum
+ * @param sha256 the SHA-256 of the whole file, as printed by {@code sha256sum}
  */
 @Json
 public record SavedSnapshot(String file, long bytes, String sha256) {}

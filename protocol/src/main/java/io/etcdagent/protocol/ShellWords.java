@@ -2,14 +2,14 @@ package io.etcdagent.protocol;
 
 import java.util.regex.Pattern;
 
-/** Quoting for the commands that are printed for operators to copy. */
+/** Quotes arguments of the commands that are printed for operators to copy. */
 public final class ShellWords {
 
     private static final Pattern SAFE = Pattern.compile("[A-Za-z0-9_./:@%+=,-]+");
 
     private ShellWords() {}
 
-    /** Quotes an argument for a POSIX shell, if that is necessary. */
+    /** Quotes an argument for a POSIX shell if necessary. */
     public static String quote(String argument) {
         return SAFE.matcher(argument).matches() ? argument : "'" + argument.replace("'", "'\\''") + "'";
     }

@@ -3,11 +3,11 @@ package io.etcdagent.protocol;
 import io.avaje.jsonb.Json;
 
 /**
- * The body of {@code POST /v1/lock/unlock}, which removes the disruption record in place of its owner.
+ * The body of {@code POST /v1/lock/unlock}, which removes the disruption record on behalf of its owner.
  *
- * @param operation the operation that the record names; it shows that the sender has read the record
- * @param reason why, for the audit
- * @param force whether the sender confirms that nothing is running any more on the node of the recorded member
+ * @param operation the operation ID in the record, which proves that the caller has read it
+ * @param reason the reason for the audit log
+ * @param force whether the caller confirms that no operation is still running on the recorded member's node
  */
 @Json
 public record UnlockRequest(String operation, String reason, boolean force) {}

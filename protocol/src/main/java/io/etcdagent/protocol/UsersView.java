@@ -3,11 +3,11 @@ package io.etcdagent.protocol;
 import io.avaje.jsonb.Json;
 import java.util.List;
 
-/** The users in etcd. They matter only while authentication is on. */
+/** The response to {@code GET /v1/users}. */
 @Json
 public record UsersView(List<UserView> users) {
 
-    /** A user of etcd, and the roles that it has. */
+    /** An etcd user and its roles. */
     @Json
     public record UserView(String name, List<String> roles) {}
 }

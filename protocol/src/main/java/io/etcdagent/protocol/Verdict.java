@@ -1,14 +1,14 @@
 package io.etcdagent.protocol;
 
-/** The health of a cluster or of a node. */
+/** The health of a cluster or a node, in order of increasing severity. */
 public enum Verdict implements WireEnum {
-    /** Everything checked is as it should be. */
+    /** All checks passed. */
     HEALTHY,
 
-    /** It works, but something is wrong; the reasons say what. */
+    /** Working, but with problems. */
     DEGRADED,
 
-    /** It does not work. For a cluster: there is no quorum, or no voter accepts connections. */
+    /** Not working. For a cluster, there is no quorum or no voter accepts connections. */
     UNAVAILABLE;
 
     public Verdict worst(Verdict other) {

@@ -2,13 +2,13 @@ package io.etcdagent.protocol;
 
 import java.util.Locale;
 
-/** An enum constant that is written as the same word in JSON, in a query and in text for people. */
+/** An enum whose constants have the same name in JSON, query parameters and user-facing text. */
 public interface WireEnum {
 
-    /** Implemented by the enum itself. */
+    /** Implemented by {@link Enum#name()}. */
     String name();
 
-    /** In lower case, with dashes. */
+    /** Returns the name in kebab case. */
     default String wireName() {
         return name().toLowerCase(Locale.ROOT).replace('_', '-');
     }

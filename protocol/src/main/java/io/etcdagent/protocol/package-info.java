@@ -1,9 +1,9 @@
 /**
- * The messages between the agent and its clients.
+ * The messages exchanged between the agent and its clients.
  *
- * <p>There is one record for each message. {@code etcd-agent.yaml}, in src/main/openapi, describes the same messages
- * for other clients. Ids of members, clusters and leases are lower-case hexadecimal strings, as etcd prints them; times
- * are ISO 8601 in UTC; durations have their unit in their name. A reader ignores fields that it does not know.
+ * <p>Each message is a record, and is also described in {@code src/main/openapi/etcd-agent.yaml}. Member, cluster and
+ * lease IDs are lowercase hexadecimal strings, as etcd prints them. Timestamps are ISO 8601 in UTC. Duration fields
+ * include the unit in their name. Clients ignore unknown fields.
  */
 @NullMarked
 package io.etcdagent.protocol;

@@ -39,7 +39,7 @@ class CtlTest extends CtlFixture {
     @Test
     void theTimeoutIsTheOperators() throws IOException {
         agent((request, connection) -> connection.awaitClose());
-        assertEquals(6, assertComplains("no complete answer in time", ctl("health", "--timeout", "200ms")));
+        assertEquals(6, assertComplains("request timed out", ctl("health", "--timeout", "200ms")));
     }
 
     @Test
@@ -71,7 +71,7 @@ class CtlTest extends CtlFixture {
                 FakeAgent.lines(head, key, DataScenes.end("unavailable", "no quorum")),
                 FakeAgent.lines(head, key, DataScenes.end("busy", "try again")),
                 FakeAgent.lines(head, key, DataScenes.end("denied-by-etcd", "etcd does not let the agent")));
-        assertEquals(6, assertComplains("the connection was lost before the answer was complete", ctl("keys")));
+        assertEquals(6, assertComplains("connection closed before the response was complete", ctl("keys")));
         assertEquals(1, assertComplains("the revision is gone", ctl("keys")));
         assertEquals(4, assertComplains("no quorum", ctl("keys")));
         assertEquals(1, assertComplains("try again", ctl("keys")));

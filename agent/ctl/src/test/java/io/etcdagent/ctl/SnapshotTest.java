@@ -88,7 +88,7 @@ class SnapshotTest extends CtlFixture {
         assertEquals(1, assertComplains("it was damaged in transit", ctl("snapshot", file.toString(), "--force")));
         stop();
         agent(download(whole, whole.length + 512));
-        assertEquals(6, assertComplains("the connection was lost", ctl("snapshot", file.toString(), "--force")));
+        assertEquals(6, assertComplains("connection closed before", ctl("snapshot", file.toString(), "--force")));
         stop();
         agent(download(new byte[33], 33));
         assertEquals(1, assertComplains("not a complete snapshot", ctl("snapshot", file.toString(), "--force")));

@@ -192,7 +192,7 @@ class TlsDiscoveryIT {
                 "the agent reports the mismatch",
                 TIMEOUT,
                 this::health,
-                health -> health.node().reasons().toString().contains("is not the key of the certificate"));
+                health -> health.node().reasons().toString().contains("private key does not match the certificate"));
 
         assertEquals(Verdict.UNAVAILABLE, report.node().verdict());
         // The API starts responding shortly before the configuration problems are logged.

@@ -4,13 +4,13 @@ import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
 /**
- * The address at which an agent serves other hosts.
+ * The TCP address of a remote agent.
  *
- * @param host a name or an address; an IPv6 address without brackets
+ * @param host a host name or IP address, without brackets for IPv6
  */
 public record AgentAddress(String host, int port) {
 
-    /** The default port of agents, ten above that of etcd's peers. */
+    /** Ten above etcd's peer port. */
     public static final int DEFAULT_PORT = 2390;
 
     private static final int MAX_PORT = 65535;
@@ -19,9 +19,9 @@ public record AgentAddress(String host, int port) {
             Pattern.compile("(?:\\[([0-9A-Za-z:._%-]+)]|([0-9A-Za-z._-]+))(?::([0-9]{1,9}))?");
 
     /**
-     * Reads HOST, HOST:PORT, an IPv6 address, or [ADDRESS]:PORT.
+     * Parses HOST, HOST:PORT, an IPv6 address or [ADDRESS]:PORT.
      *
-     * @throws IllegalArgumentException if it is none of them; the message is for operators
+     * @throws IllegalArgumentException with a user-facing message if the address is invalid
      */
     public static AgentAddress parse(String text) {
         if (BARE_IPV6.matcher(text).matches()) {
@@ -29,11 +29,12 @@ public record AgentAddress(String host, int port) {
         }
         Matcher matcher = HOST_AND_PORT.matcher(text);
         if (!matcher.matches()) {
-            throw new IllegalArgumentException("'" + text + "' is not a host; use HOST, HOST:PORT or [IPv6]:PORT");
+            throw new IllegalArgumentException(
+                    "invalid address '" + text + "': expected HOST, HOST:PORT or [IPv6]:PORT");
         }
         int port = matcher.group(3) == null ? DEFAULT_PORT : Integer.parseInt(matcher.group(3));
         if (port < 1 || port > MAX_PORT) {
-            throw new IllegalArgumentException("the port in '" + text + "' must be from 1 to " + MAX_PORT);
+            throw new IllegalArgumentException("the port in '" + text + "' must be between 1 and " + MAX_PORT);
         }
         return new AgentAddress(matcher.group(1) == null ? matcher.group(2) : matcher.group(1), port);
     }

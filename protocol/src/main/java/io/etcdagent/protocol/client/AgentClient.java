@@ -35,19 +35,17 @@ import org.apache.hc.core5.http.ClassicHttpRequest;
 import org.apache.hc.core5.http.message.BasicClassicHttpRequest;
 
 /**
- * The client of an agent, with one method for each request. Every call blocks until it has an answer, its timeout is
- * over, or its thread is interrupted, and may throw each kind of {@link AgentException}. Thread-safe: each call has a
- * connection of its own, which is closed after it.
+ * A blocking client for the agent API. Each call uses its own connection and returns when the response arrives, the
+ * timeout expires or the thread is interrupted. Thread-safe.
  *
- * <p>A stream can be followed until it is closed. Its limit {@code idle} says how long the agent may send nothing, not
- * even an empty line, while somebody waits.
+ * <p>Streams have no overall timeout. Their {@code idleTimeout} limits how long a read waits for data or a heartbeat.
  */
 public final class AgentClient {
 
     private static final int MAX_RESPONSE_BYTES = 8 << 20;
     private static final int MAX_EVENT_BYTES = 1 << 20;
 
-    /** The status with which an unhealthy node answers; the report is complete all the same. */
+    /** An unavailable node responds with this status and a complete health report. */
     private static final int HTTP_UNAVAILABLE = 503;
 
     private static final byte[] NO_BODY = {};
@@ -56,22 +54,22 @@ public final class AgentClient {
     private final Duration timeout;
 
     /**
-     * Creates a client, which does not connect yet.
+     * Creates a client without connecting.
      *
-     * @param timeout for each call, from connecting to the last byte of the answer; for a stream, to the head of the
-     *     answer
+     * @param timeout the timeout for each call, from connecting to the end of the response. For streams, it applies up
+     *     to the response headers
      */
     public AgentClient(Transport transport, Duration timeout) {
         this.transport = transport;
         this.timeout = timeout;
     }
 
-    /** The last report. An unhealthy one is no exception. */
+    /** Returns the latest health report, even if the node is unavailable. */
     public HealthReport health() throws AgentException {
         return get(Routes.HEALTH, HealthReport.class);
     }
 
-    /** A new report. If it takes more than a few seconds, the agent returns the last one. */
+    /** Runs a new health check. If that takes more than a few seconds, returns the latest report instead. */
     public HealthReport freshHealth() throws AgentException {
         return get(Routes.HEALTH + "?fresh=true", HealthReport.class);
     }
@@ -84,12 +82,12 @@ public final class AgentClient {
         return get(Routes.MEMBERS, MembersView.class);
     }
 
-    /** The gates that a restart of the agent's member would have to pass now. */
+    /** Evaluates the gates for a restart of the agent's member. */
     public GatesReport gates() throws AgentException {
         return get(Routes.GATES, GatesReport.class);
     }
 
-    /** Why the agent's member is down or sick. */
+    /** Diagnoses why the agent's member is down or unhealthy. */
     public DiagnosisReport diagnosis() throws AgentException {
         return get(Routes.DIAGNOSIS, DiagnosisReport.class);
     }
@@ -98,17 +96,17 @@ public final class AgentClient {
         return get(Routes.LOCK, LockView.class);
     }
 
-    /** Removes the disruption record. An {@link AgentProblemException} says why, if the agent refuses. */
+    /** Removes the disruption record. */
     public LockView unlock(UnlockRequest request) throws AgentException {
         return post(Routes.UNLOCK, request, Optional.empty(), LockView.class);
     }
 
-    /** Declares that the cluster's present data is the intended one; needs a quorum. */
+    /** Accepts the cluster's current data after an intentional restore. Requires a quorum. */
     public AcceptedRollback acceptRollback(AcceptRollbackRequest request) throws AgentException {
         return post(Routes.ACCEPT_ROLLBACK, request, Optional.empty(), AcceptedRollback.class);
     }
 
-    /** The active alarms; needs a quorum. */
+    /** Returns the active alarms. Requires a quorum. */
     public AlarmsView alarms() throws AgentException {
         return get(Routes.ALARMS, AlarmsView.class);
     }
@@ -120,13 +118,13 @@ public final class AgentClient {
     /**
      * Starts an operation, or returns the one that was started with the same key.
      *
-     * @param idempotencyKey chosen by the caller; use the same one to try again
+     * @param idempotencyKey a caller-chosen key, to be reused for retries
      */
     public OperationView startOperation(OperationRequest request, String idempotencyKey) throws AgentException {
         return post(Routes.OPERATIONS, request, Optional.of(idempotencyKey), OperationView.class);
     }
 
-    /** The operations of this node, newest first. */
+    /** Returns the operations on the agent's node, latest first. */
     public OperationsView operations() throws AgentException {
         return get(Routes.OPERATIONS, OperationsView.class);
     }
@@ -135,51 +133,51 @@ public final class AgentClient {
         return get(Routes.operation(id), OperationView.class);
     }
 
-    /** Cancels an operation. An {@link AgentProblemException} if it is too late for that. */
+    /** Cancels an operation, or throws {@link AgentProblemException} if it can no longer be canceled. */
     public OperationView cancelOperation(String id) throws AgentException {
         return call(new BasicClassicHttpRequest("DELETE", Routes.operation(id)), NO_BODY, OperationView.class);
     }
 
-    /** Every event of an operation, from the first one on. */
+    /** Streams the past and future events of an operation. */
     public EventStream<OperationEvent> followOperation(String id, Duration idleTimeout) throws AgentException {
         return follow(Routes.operationEvents(id), OperationEvent.class, idleTimeout);
     }
 
     /**
-     * Starts a rollout, or returns the one that was started with the same key, at whichever agent of the cluster.
+     * Starts a rollout, or returns the one that was started with the same key on any agent of the cluster.
      *
-     * @param idempotencyKey chosen by the caller; use the same one to try again
+     * @param idempotencyKey a caller-chosen key, to be reused for retries
      */
     public RolloutView startRollout(RolloutRequest request, String idempotencyKey) throws AgentException {
         return post(Routes.ROLLOUTS, request, Optional.of(idempotencyKey), RolloutView.class);
     }
 
-    /** The rollout that runs, or the one that ended last; an {@link AgentProblemException} if there was none. */
+    /** Returns the active or most recent rollout, or throws {@link AgentProblemException} if there is none. */
     public RolloutView rollout() throws AgentException {
         return get(Routes.ROLLOUT, RolloutView.class);
     }
 
-    /** The last ten rollouts. */
+    /** Returns the last ten rollouts. */
     public RolloutsView rollouts() throws AgentException {
         return get(Routes.ROLLOUTS, RolloutsView.class);
     }
 
-    /** Pauses the rollout: no further member is stopped. One that is down already is brought back first. */
+    /** Pauses the rollout. A member that is already down is started first. */
     public RolloutView pauseRollout(RolloutChangeRequest request) throws AgentException {
         return post(Routes.PAUSE_ROLLOUT, request, Optional.empty(), RolloutView.class);
     }
 
-    /** Resumes the rollout. Members that failed are tried again. */
+    /** Resumes the rollout and retries failed members. */
     public RolloutView resumeRollout(RolloutChangeRequest request) throws AgentException {
         return post(Routes.RESUME_ROLLOUT, request, Optional.empty(), RolloutView.class);
     }
 
-    /** Ends the rollout for good. A member that is down already is brought back all the same. */
+    /** Aborts the rollout. A member that is already down is still started. */
     public RolloutView abortRollout(RolloutChangeRequest request) throws AgentException {
         return post(Routes.ABORT_ROLLOUT, request, Optional.empty(), RolloutView.class);
     }
 
-    /** The current rollout now, and after each change. */
+    /** Streams the state of the current rollout and its changes. */
     public EventStream<RolloutView> followRollout(Duration idleTimeout) throws AgentException {
         return follow(Routes.ROLLOUT_EVENTS, RolloutView.class, idleTimeout);
     }
@@ -188,24 +186,22 @@ public final class AgentClient {
         return get(Routes.BACKUPS, BackupsView.class);
     }
 
-    /**
-     * Begins to make a backup, or to verify the existing ones. The task in {@link #backups} shows when it has ended.
-     */
+    /** Starts a backup or a verification of the existing backups. Poll {@link #backups} for the result. */
     public BackupsView startBackup(BackupRequest request) throws AgentException {
         return post(Routes.BACKUPS, request, Optional.empty(), BackupsView.class);
     }
 
-    /** The keys, in the order of their bytes. */
+    /** Lists keys in byte order. */
     public DataStream keys(DataQuery query, Duration idleTimeout) throws AgentException {
         return data(Routes.KEYS + query, idleTimeout);
     }
 
-    /** One key, as a list with one element or none. */
+    /** Reads a key, as a list of zero or one elements. */
     public DataStream key(byte[] key, DataQuery query, Duration idleTimeout) throws AgentException {
         return data(Routes.key(key) + query, idleTimeout);
     }
 
-    /** How many keys and bytes there are under each prefix, the largest first. */
+    /** Lists the key count and size per prefix, largest first. */
     public DataStream tables(DataQuery query, Duration idleTimeout) throws AgentException {
         return data(Routes.TABLES + query, idleTimeout);
     }
@@ -214,7 +210,7 @@ public final class AgentClient {
         return data(Routes.LEASES + query, idleTimeout);
     }
 
-    /** Every change, until the stream is closed. */
+    /** Streams changes until the stream is closed. */
     public DataStream watch(DataQuery query, Duration idleTimeout) throws AgentException {
         return data(Routes.WATCH + query, idleTimeout);
     }
@@ -228,9 +224,9 @@ public final class AgentClient {
     }
 
     /**
-     * A member's snapshot: its backend file, followed by the SHA-256 of that file in 32 bytes.
+     * Downloads a snapshot, which is the database file followed by its 32-byte SHA-256.
      *
-     * @param member its name or id; empty for the agent's own member
+     * @param member the member name or ID, or empty for the agent's member
      */
     public Download snapshot(String member, Duration idleTimeout) throws AgentException {
         String query =
@@ -269,10 +265,7 @@ public final class AgentClient {
         return new DataStream(send(get(path), NO_BODY, Routes.JSON_LINES), idleTimeout);
     }
 
-    /**
-     * Sends a request and returns the answer, whose body is yet to be read. Throws if the answer has another media
-     * type.
-     */
+    /** Sends a request and checks the status and media type. The response body is left unread. */
     private Exchange send(ClassicHttpRequest request, byte[] json, String expectedType) throws AgentException {
         request.addHeader("Accept", expectedType + ", " + Routes.PROBLEM_JSON);
         Exchange exchange = new Exchange(transport, transport.connect(timeout), request, json);
@@ -283,9 +276,10 @@ public final class AgentClient {
                 throw new AgentProblemException(read(exchange, Problem.class));
             }
             if (!actualType.equals(expectedType) || (status > 299 && status != HTTP_UNAVAILABLE)) {
-                throw exchange.protocolError("answered with status " + status + " and "
-                        + (actualType.isEmpty() ? "no media type" : actualType) + ", where " + expectedType
-                        + " was asked for");
+                throw exchange.protocolError(
+                        "expected " + expectedType + " but received status " + status + " with "
+                                + (actualType.isEmpty() ? "no media type" : actualType),
+                        null);
             }
             return exchange;
         } catch (AgentException e) {
@@ -298,13 +292,13 @@ public final class AgentClient {
         try {
             byte[] body = exchange.body().readNBytes(MAX_RESPONSE_BYTES + 1);
             if (body.length > MAX_RESPONSE_BYTES) {
-                throw exchange.protocolError("answered with more than " + MAX_RESPONSE_BYTES + " bytes");
+                throw exchange.protocolError("the body exceeds " + MAX_RESPONSE_BYTES + " bytes", null);
             }
             return Messages.read(body, type);
         } catch (IOException e) {
             throw exchange.failure(e);
         } catch (MalformedMessageException e) {
-            throw exchange.protocolError("sent what cannot be read: " + e.getMessage());
+            throw exchange.protocolError(String.valueOf(e.getMessage()), e);
         }
     }
 }

@@ -2,7 +2,7 @@ package io.etcdagent.protocol.client;
 
 import org.jspecify.annotations.Nullable;
 
-/** A call to an agent failed. */
+/** Thrown when a call to an agent fails. */
 public abstract sealed class AgentException extends Exception
         permits AgentUnreachableException, AgentProblemException, AgentProtocolException {
 

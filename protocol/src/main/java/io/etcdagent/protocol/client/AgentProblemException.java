@@ -8,21 +8,21 @@ import java.util.List;
 import java.util.Optional;
 import java.util.stream.Stream;
 
-/** The agent received the request, and answered with a problem. */
+/** Thrown when the agent responds with a problem document. */
 public final class AgentProblemException extends AgentException {
 
     private static final long serialVersionUID = 1;
 
-    /** The kinds of problems that a client may want to distinguish. All others are {@link #OTHER}. */
+    /** The problem types that clients commonly distinguish. All others map to {@link #OTHER}. */
     public enum Kind implements WireEnum {
         DENIED_BY_ETCD,
-        /** Something is in the way; {@link #conflict} may name it. */
+        /** The request conflicts with the current state. See {@link AgentProblemException#conflict}. */
         CONFLICT,
-        /** The requested changes of the data have been compacted. */
+        /** The requested revision has been compacted. */
         COMPACTED,
         IDEMPOTENCY_KEY_REUSED,
         NOT_READY,
-        /** etcd has no quorum, or does not answer. */
+        /** etcd has no quorum or is unreachable. */
         UNAVAILABLE,
         OTHER
     }
@@ -38,7 +38,6 @@ public final class AgentProblemException extends AgentException {
         return problem;
     }
 
-    /** The kind of the problem, by the last part of its type. */
     public Kind kind() {
         return Stream.of(Kind.values())
                 .filter(kind -> problem.type().equals("/problems/" + kind.wireName()))
@@ -46,12 +45,12 @@ public final class AgentProblemException extends AgentException {
                 .orElse(Kind.OTHER);
     }
 
-    /** The operation or the rollout that is in the way; empty if it is something else. */
+    /** Returns the conflicting operation or rollout, if any. */
     public Optional<ConflictView> conflict() {
         return Optional.ofNullable(problem.conflict());
     }
 
-    /** The gates that refused the request; empty if it failed for another reason. */
+    /** Returns the failed gates, or an empty list if the request failed for another reason. */
     public List<GateView> gates() {
         List<GateView> gates = problem.gates();
         return gates == null ? List.of() : gates;

@@ -2,7 +2,7 @@ package io.etcdagent.protocol.client;
 
 import org.jspecify.annotations.Nullable;
 
-/** The answer is not one of an agent. Another program may have sent it, or an agent of an incompatible version. */
+/** Thrown when a response is invalid, for example because it came from another program or an incompatible agent. */
 public final class AgentProtocolException extends AgentException {
 
     private static final long serialVersionUID = 1;

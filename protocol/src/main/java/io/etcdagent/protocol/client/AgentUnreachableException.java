@@ -2,48 +2,40 @@ package io.etcdagent.protocol.client;
 
 import org.jspecify.annotations.Nullable;
 
-/** The agent did not answer, or not completely. It is then not known whether it carried out the request. */
+/** Thrown when no complete response was received. The agent may or may not have executed the request. */
 public final class AgentUnreachableException extends AgentException {
 
     private static final long serialVersionUID = 1;
 
-    /** Why, and what to do about it. */
+    /** The cause of the failure, with a suggested remedy. */
     public enum Reason {
-        SOCKET_MISSING(
-                "there is no such socket", "Check that the agent is running on this host: systemctl status etcd-agent"),
+        SOCKET_MISSING("no such socket", "Check that the agent is running on this host: systemctl status etcd-agent"),
         SOCKET_REFUSED(
-                "the socket is there, but nobody listens on it",
-                "Start the agent: systemctl start etcd-agent; if it ends again: journalctl -u etcd-agent -n 50"),
+                "connection refused",
+                "Start the agent: systemctl start etcd-agent; if it exits again: journalctl -u etcd-agent -n 50"),
         PERMISSION_DENIED(
                 "permission denied",
-                "Run this as root, or as a member of the group etcd-agent: usermod -aG etcd-agent USER, and log in again"),
-        BUSY("it accepts no connection", "See what it is busy with: journalctl -u etcd-agent -n 50"),
-        TIMED_OUT("no complete answer in time", "See what it is busy with: journalctl -u etcd-agent -n 50"),
+                "Run as root, or join the etcd-agent group and log in again: usermod -aG etcd-agent USER"),
+        BUSY("the agent is not accepting connections", "Check the agent's log: journalctl -u etcd-agent -n 50"),
+        TIMED_OUT("request timed out", "Check the agent's log: journalctl -u etcd-agent -n 50"),
         CONNECTION_LOST(
-                "the connection was lost before the answer was complete",
-                "The agent ended, or it disconnected this client because it read nothing for a minute; to check: systemctl"
-                        + " status etcd-agent"),
-        UNKNOWN_HOST("the name of its host cannot be resolved", "Check the name: getent hosts NAME"),
+                "connection closed before the response was complete",
+                "The agent exited, or dropped this client for not reading for a minute. Check: systemctl status etcd-agent"),
+        UNKNOWN_HOST("unknown host", "Check the host name: getent hosts NAME"),
         NOT_LISTENING(
-                "nobody listens there",
-                "On that node: is ETCD_AGENT_LISTEN set in /etc/default/etcd-agent, and does the agent run? systemctl"
-                        + " status etcd-agent; ss -ltn"),
+                "connection refused",
+                "On that node, check that ETCD_AGENT_LISTEN is set in /etc/default/etcd-agent and that the agent is running: systemctl status etcd-agent; ss -ltn"),
         HOST_UNREACHABLE(
-                "its host cannot be reached",
-                "Is the host up, and does a firewall let this port through? nc -vz HOST PORT"),
+                "host unreachable", "Check that the host is up and that no firewall blocks the port: nc -vz HOST PORT"),
         TLS_HANDSHAKE_FAILED(
-                "what answers there does not speak TLS 1.3",
-                "Is the port right? An agent listens where ETCD_AGENT_LISTEN in /etc/default/etcd-agent says; its log"
-                        + " may have the reason: journalctl -u etcd-agent -n 20"),
+                "TLS 1.3 handshake failed",
+                "Check the port against ETCD_AGENT_LISTEN in /etc/default/etcd-agent on that node, and the agent's log: journalctl -u etcd-agent -n 20"),
         SERVER_CERTIFICATE_UNTRUSTED(
-                "its certificate is not accepted",
-                "Did the authority in --cacert sign it, and is it valid for this host? openssl s_client -connect HOST:PORT"
-                        + " </dev/null | openssl x509 -noout -issuer -dates -ext subjectAltName,extendedKeyUsage"),
+                "server certificate verification failed",
+                "Check that the certificate is signed by the CA in --cacert and is valid for this host: openssl s_client -connect HOST:PORT </dev/null | openssl x509 -noout -issuer -dates -ext subjectAltName,extendedKeyUsage"),
         CLIENT_CERTIFICATE_REJECTED(
-                "it does not accept your certificate",
-                "Is --cert good, for clients, and signed by an authority in the file that ETCD_AGENT_LISTEN_CACERT names"
-                        + " there? openssl x509 -noout -issuer -enddate -ext extendedKeyUsage -in FILE; the agent's log"
-                        + " has its reason: journalctl -u etcd-agent -n 20");
+                "client certificate rejected",
+                "The --cert file must be valid for client authentication and signed by a CA in the agent's ETCD_AGENT_LISTEN_CACERT. Check: openssl x509 -noout -issuer -enddate -ext extendedKeyUsage -in FILE; on that node: journalctl -u etcd-agent -n 20");
 
         private final String description;
         private final String remedy;
@@ -56,7 +48,7 @@ public final class AgentUnreachableException extends AgentException {
 
     private final Reason reason;
 
-    /** @param cause the message of its root cause is added; null if the reason alone is clear enough */
+    /** If a cause is given, the message of its root cause is appended. */
     AgentUnreachableException(Reason reason, String agent, @Nullable Throwable cause) {
         super("cannot reach the agent at " + agent + ": " + reason.description + detail(cause), cause);
         this.reason = reason;
@@ -66,7 +58,7 @@ public final class AgentUnreachableException extends AgentException {
         return reason;
     }
 
-    /** What an operator can do next, with the command to run. */
+    /** Returns the suggested action, including a command to run. */
     public String remedy() {
         return reason.remedy;
     }
@@ -76,7 +68,7 @@ public final class AgentUnreachableException extends AgentException {
         return detail == null ? "" : " (" + detail + ")";
     }
 
-    /** The root cause of a failure. Its message says what happened, and the exceptions around it add nothing. */
+    /** Returns the root cause, whose message is more informative than those of its wrappers. */
     static Throwable rootCause(Throwable failure) {
         Throwable cause = failure;
         while (cause.getCause() != null) {

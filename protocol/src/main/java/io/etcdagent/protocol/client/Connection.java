@@ -14,27 +14,26 @@ import java.time.Duration;
 import java.util.concurrent.TimeUnit;
 
 /**
- * A connection, over a Unix socket or TCP, that a timer closes at its deadline.
+ * A Unix socket or TCP connection that a timer thread closes at its deadline.
  *
- * <p>So its user can simply block: while connecting, in a TLS handshake, in a read or a write. The other side cannot
- * prolong that by sending a byte now and then. Only one thread may use a connection. An interrupt of that thread also
- * ends its wait, and any thread may close the connection.
+ * <p>This bounds every blocking call, including connect and the TLS handshake, even if the peer sends data slowly. Only
+ * one thread may perform I/O. Interrupting that thread aborts a blocked call, and any thread may close the connection.
  */
 final class Connection implements AutoCloseable {
 
-    /** Longer than any process lives. */
+    /** Effectively infinite. */
     static final Duration NO_TIMEOUT = Duration.ofDays(36_500);
 
     private final SocketChannel channel;
     private InputStream in;
     private OutputStream out;
 
-    /** By {@link System#nanoTime}. Such times are compared by their difference, because they may overflow. */
+    /** A {@link System#nanoTime} value. Compare by subtraction, because it may overflow. */
     private long deadline;
 
     private boolean timedOut;
 
-    /** When the timer looks at the deadline next. */
+    /** The time at which the timer thread next checks the deadline. */
     private long nextWakeUp;
 
     private Connection(SocketChannel channel, Duration timeout) {
@@ -46,10 +45,10 @@ final class Connection implements AutoCloseable {
     }
 
     /**
-     * Connects.
+     * Opens a connection.
      *
-     * @param timeout for this and for all that follows, until another one is set
-     * @throws SocketTimeoutException if there is no connection within it
+     * @param timeout the timeout for connecting and all subsequent I/O, until {@link #setTimeout} is called
+     * @throws SocketTimeoutException if connecting times out
      */
     static Connection open(SocketAddress address, Duration timeout) throws IOException {
         boolean local = address instanceof UnixDomainSocketAddress;
@@ -63,7 +62,7 @@ final class Connection implements AutoCloseable {
             return connection;
         } catch (IOException e) {
             connection.close();
-            throw connection.hasTimedOut() ? new SocketTimeoutException("no connection in time") : e;
+            throw connection.hasTimedOut() ? new SocketTimeoutException("connect timed out") : e;
         }
     }
 
@@ -80,7 +79,7 @@ final class Connection implements AutoCloseable {
         close();
     }
 
-    /** Sets a new deadline, counted from now. This is cheap, because it is done for every read of a stream. */
+    /** Restarts the timeout. This is called for every stream read, so it wakes the timer only if necessary. */
     synchronized void setTimeout(Duration timeout) {
         deadline = System.nanoTime() + timeout.toNanos();
         if (deadline - nextWakeUp < 0) {
@@ -88,17 +87,17 @@ final class Connection implements AutoCloseable {
         }
     }
 
-    /** Whether the timer closed it at its deadline. */
+    /** Returns whether the timer closed the connection. */
     synchronized boolean hasTimedOut() {
         return timedOut;
     }
 
-    /** The socket below TLS. */
+    /** Returns the underlying plain socket. */
     Socket socket() {
         return channel.socket();
     }
 
-    /** Reads and writes through TLS from now on. */
+    /** Routes all further I/O through the given TLS socket. */
     void upgradeToTls(Socket tls) throws IOException {
         in = tls.getInputStream();
         out = tls.getOutputStream();
@@ -112,13 +111,13 @@ final class Connection implements AutoCloseable {
         return in;
     }
 
-    /** Closes the connection. A call of another thread on it then throws. */
+    /** Closes the connection, which aborts any blocked call. */
     @Override
     public synchronized void close() {
         try {
             channel.close();
         } catch (IOException e) {
-            // This does not matter: the answer was read, or its failure is already reported.
+            // Safe to ignore: the response has been read, or its failure has been reported.
             return;
         } finally {
             notifyAll();

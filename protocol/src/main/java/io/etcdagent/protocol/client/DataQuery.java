@@ -2,7 +2,7 @@ package io.etcdagent.protocol.client;
 
 import io.etcdagent.protocol.Routes;
 
-/** Which data to read, and how. By default everything, at the newest revision. Immutable. */
+/** The immutable parameters of a data request. By default, all keys are read at the current revision. */
 public final class DataQuery {
 
     private final String parameters;
@@ -15,32 +15,32 @@ public final class DataQuery {
         return new DataQuery("");
     }
 
-    /** Only keys that begin with these bytes. */
+    /** Restricts the query to keys with the given prefix. */
     public DataQuery prefix(byte[] prefix) {
         return with("prefix=" + Routes.percentEncode(prefix));
     }
 
-    /** At this revision instead of the newest. For a watch, the changes from this revision on. */
+    /** Reads at the given revision or, for a watch, starts from it. */
     public DataQuery revision(long revision) {
         return with("revision=" + revision);
     }
 
-    /** From one member alone. That needs no quorum, but may be old. */
+    /** Uses a serializable read, which does not require a quorum but may return stale data. */
     public DataQuery stale() {
         return with("consistency=s");
     }
 
-    /** Without values, and so without their sizes. */
+    /** Omits values and their sizes. */
     public DataQuery keysOnly() {
         return with("keysOnly=true");
     }
 
-    /** With at most that many bytes of each value. */
+    /** Limits the number of bytes returned per value. */
     public DataQuery valueBytes(int bytes) {
         return with("valueBytes=" + bytes);
     }
 
-    /** Tables with that many levels. */
+    /** Sets the number of table levels. */
     public DataQuery depth(int levels) {
         return with("depth=" + levels);
     }
@@ -49,7 +49,7 @@ public final class DataQuery {
         return new DataQuery(parameters + (parameters.isEmpty() ? '?' : '&') + parameter);
     }
 
-    /** The query string with its question mark; empty if there are no parameters. */
+    /** Returns the query string including the leading question mark, or an empty string if there are no parameters. */
     @Override
     public String toString() {
         return parameters;

@@ -10,26 +10,26 @@ import java.time.Duration;
 import java.util.Optional;
 
 /**
- * An answer about the data in etcd, line by line as it arrives. An answer without its last line is an error, and never
- * counts as complete. Only one thread may read it.
+ * A streamed response to a data request. A stream that ends without a trailer is reported as an error. Only one thread
+ * may read from it.
  */
 public final class DataStream implements AutoCloseable {
 
-    /** Enough for the largest value that an agent reads from etcd, in base64, and for the rest of its line. */
+    /** Fits the largest value that an agent reads from etcd, base64-encoded, plus the rest of its line. */
     private static final int MAX_LINE_BYTES = 8 << 20;
 
     private final Exchange exchange;
     private final EventStream<InspectLine> lines;
     private final InspectHeader header;
 
-    /** @param exchange closed together with this stream, or if this constructor fails */
+    /** Takes ownership of the exchange, and closes it if reading the header fails. */
     DataStream(Exchange exchange, Duration idleTimeout) throws AgentException {
         this.exchange = exchange;
         this.lines = new EventStream<>(exchange, DataStream::parseLine, idleTimeout, MAX_LINE_BYTES);
         try {
             InspectHeader firstHeader = next().header();
             if (firstHeader == null) {
-                throw exchange.protocolError("sent an answer without a head");
+                throw exchange.protocolError("the stream has no header line", null);
             }
             this.header = firstHeader;
         } catch (AgentException e) {
@@ -43,16 +43,15 @@ public final class DataStream implements AutoCloseable {
         return key.isPresent() ? key.get() : Messages.read(json, InspectLine.class);
     }
 
-    /** The source of the answer. */
     public InspectHeader header() {
         return header;
     }
 
     /**
-     * Waits for the next line. The last one has the end.
+     * Blocks until the next line arrives. The last line is the trailer.
      *
-     * @throws AgentProblemException if the agent could not complete the answer, with the reason
-     * @throws AgentUnreachableException if the answer ends too early, without a reason
+     * @throws AgentProblemException if the agent reports an error in the stream
+     * @throws AgentUnreachableException if the stream is truncated
      */
     public InspectLine next() throws AgentException {
         InspectLine line = lines.next().orElseThrow(() -> exchange.failure(new EOFException()));
@@ -63,7 +62,7 @@ public final class DataStream implements AutoCloseable {
         return line;
     }
 
-    /** Ends the stream. Any thread may call this, more than once, and while another waits for the next line. */
+    /** Closes the stream. Idempotent, and safe to call while another thread is blocked in {@link #next}. */
     @Override
     public void close() {
         lines.close();

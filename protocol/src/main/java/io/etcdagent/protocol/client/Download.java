@@ -4,7 +4,7 @@ import java.io.IOException;
 import java.io.InputStream;
 import java.time.Duration;
 
-/** Bytes from an agent, as they arrive. Only one thread may read them. */
+/** A streamed binary response. Only one thread may read from it. */
 public final class Download implements AutoCloseable {
 
     private final Exchange exchange;
@@ -15,16 +15,16 @@ public final class Download implements AutoCloseable {
         this.body = exchange.body(idleTimeout);
     }
 
-    /** The total number of bytes, as the agent announced it; negative if it did not. */
+    /** Returns the Content-Length, or a negative value if it is unknown. */
     public long contentLength() {
         return exchange.length();
     }
 
     /**
-     * Waits for the next bytes.
+     * Blocks until data is available and reads it into the buffer.
      *
-     * @return how many bytes were written to the beginning of the array; -1 after the last one
-     * @throws AgentUnreachableException if the connection is lost before the end, or if nothing arrives within the idle limit
+     * @return the number of bytes read, or -1 at the end of the stream
+     * @throws AgentUnreachableException if the connection is lost or the idle timeout expires
      */
     public int read(byte[] buffer) throws AgentException {
         try {

@@ -10,9 +10,7 @@ import org.apache.hc.core5.http.MessageConstraintException;
 import org.apache.hc.core5.http.impl.io.SessionInputBufferImpl;
 import org.apache.hc.core5.util.CharArrayBuffer;
 
-/**
- * The lines of an answer, such as the events of an operation, one by one as they arrive. Only one thread may read them.
- */
+/** A stream of JSON lines, such as the events of an operation. Only one thread may read from it. */
 public final class EventStream<T extends Record> implements AutoCloseable {
 
     private static final int BUFFER_SIZE = 64 * 1024;
@@ -23,12 +21,10 @@ public final class EventStream<T extends Record> implements AutoCloseable {
     private final SessionInputBufferImpl lines;
     private volatile boolean closed;
 
-    /** Turns a line into a message. */
     interface LineParser<T> {
         T read(byte[] line) throws MalformedMessageException;
     }
 
-    /** @param maxLineBytes bytes that a line may have */
     EventStream(Exchange exchange, LineParser<T> parser, Duration idleTimeout, int maxLineBytes) {
         this.exchange = exchange;
         this.parser = parser;
@@ -37,14 +33,14 @@ public final class EventStream<T extends Record> implements AutoCloseable {
     }
 
     /**
-     * Waits for the next event.
+     * Blocks until the next event arrives.
      *
-     * @return empty if the agent has ended the stream, or if it was closed here
-     * @throws AgentUnreachableException if the connection is lost, or if nothing arrives within the idle limit
-     * @throws AgentProtocolException if a line is no event
+     * @return the event, or empty if the stream has ended or was closed
+     * @throws AgentUnreachableException if the connection is lost or the idle timeout expires
+     * @throws AgentProtocolException if a line is malformed
      */
     public Optional<T> next() throws AgentException {
-        // Each character is one byte, whatever the encoding of the line.
+        // The buffer maps each byte to one char, so ISO-8859-1 restores the original bytes.
         CharArrayBuffer line = new CharArrayBuffer(256);
         try {
             while (line.isEmpty()) {
@@ -54,7 +50,7 @@ public final class EventStream<T extends Record> implements AutoCloseable {
             }
             return Optional.of(parser.read(line.toString().getBytes(StandardCharsets.ISO_8859_1)));
         } catch (MessageConstraintException | MalformedMessageException e) {
-            throw exchange.protocolError("sent a line that cannot be read: " + e.getMessage());
+            throw exchange.protocolError(String.valueOf(e.getMessage()), e);
         } catch (IOException e) {
             if (closed) {
                 return Optional.empty();
@@ -63,7 +59,7 @@ public final class EventStream<T extends Record> implements AutoCloseable {
         }
     }
 
-    /** Ends the stream. Any thread may call this, more than once, and while another waits for the next event. */
+    /** Closes the stream. Idempotent, and safe to call while another thread is blocked in {@link #next}. */
     @Override
     public void close() {
         closed = true;

@@ -24,8 +24,9 @@ import org.apache.hc.core5.http.impl.io.DefaultHttpResponseParser;
 import org.apache.hc.core5.http.impl.io.IdentityInputStream;
 import org.apache.hc.core5.http.impl.io.SessionInputBufferImpl;
 import org.apache.hc.core5.http.impl.io.SessionOutputBufferImpl;
+import org.jspecify.annotations.Nullable;
 
-/** One request and its answer, on a connection of its own. The head of the answer has arrived, the body may not. */
+/** One HTTP request and its response on a dedicated connection. The response body is read lazily. */
 final class Exchange implements AutoCloseable {
 
     private static final int BUFFER_SIZE = 8 * 1024;
@@ -42,10 +43,10 @@ final class Exchange implements AutoCloseable {
     private final InputStream body;
 
     /**
-     * Sends a request and receives the head of the answer.
+     * Sends the request and reads the response headers.
      *
-     * @param connection closed together with the exchange, or if this fails
-     * @param json the body, empty for none
+     * @param connection the connection, which is closed with the exchange or if this constructor fails
+     * @param json the request body, or an empty array
      */
     Exchange(Transport transport, Connection connection, ClassicHttpRequest request, byte[] json)
             throws AgentException {
@@ -81,7 +82,8 @@ final class Exchange implements AutoCloseable {
             buffer.write(json, out);
             buffer.flush(out);
         } catch (IOException e) {
-            // An agent that refuses a request may close the connection early, but its answer says why. It is read next.
+            // The agent may reject a request and close the connection early. Its response, which is read next, explains
+            // why.
             return;
         }
     }
@@ -99,26 +101,23 @@ final class Exchange implements AutoCloseable {
         return response.getCode();
     }
 
-    /** The answer's media type without its parameters; empty if it names none. */
+    /** Returns the response media type without parameters, or an empty string if there is none. */
     String mediaType() {
         Header header = response.getFirstHeader("Content-Type");
         return header == null ? "" : header.getValue().split(";", 2)[0].strip().toLowerCase(Locale.ROOT);
     }
 
-    /** How many bytes the body has; negative if the head does not say. */
+    /** Returns the Content-Length, or a negative value if it is unknown. */
     long length() {
         return length;
     }
 
-    /** The body, which must arrive before the deadline of the connection. */
+    /** Returns the body, subject to the connection's deadline. */
     InputStream body() {
         return body;
     }
 
-    /**
-     * The body, which may take any time. A read fails only if nothing arrives for the time {@code idle}. While nobody
-     * reads, no time limit applies.
-     */
+    /** Returns the body without an overall deadline. The idle timeout applies only while a read is blocked. */
     InputStream body(Duration idleTimeout) {
         connection.setTimeout(Connection.NO_TIMEOUT);
         return new FilterInputStream(body) {
@@ -134,33 +133,32 @@ final class Exchange implements AutoCloseable {
         };
     }
 
-    /** Closes the connection; a read in another thread fails. */
+    /** Closes the connection, which aborts any blocked read. */
     @Override
     public void close() {
         connection.close();
     }
 
-    /** Turns a failure to read the body into one that says what is wrong with the agent. */
+    /** Translates an I/O error that occurred while reading the body. */
     AgentException failure(IOException failure) {
         return failure(failure, Reason.CONNECTION_LOST);
     }
 
-    /** @param disconnectReason the reason to report if the connection was lost */
     private AgentException failure(Exception failure, Reason disconnectReason) {
         if (connection.hasTimedOut()) {
             return new AgentUnreachableException(Reason.TIMED_OUT, transport.name(), null);
         }
         if (failure instanceof HttpException || failure instanceof MessageConstraintException) {
             return new AgentProtocolException(
-                    "what answers at " + transport.name() + " is not an etcd-agent: " + failure.getMessage(), failure);
+                    "the server at " + transport.name() + " is not an etcd-agent: " + failure.getMessage(), failure);
         }
-        // If the connection was lost, the message of the HTTP library does not help an operator.
+        // For a lost connection, HttpCore's message adds no useful information.
         return new AgentUnreachableException(
                 disconnectReason, transport.name(), disconnectReason == Reason.CONNECTION_LOST ? null : failure);
     }
 
-    /** @param problem what the agent did wrong, as the end of a sentence that begins with the agent */
-    AgentProtocolException protocolError(String problem) {
-        return new AgentProtocolException("the agent at " + transport.name() + ' ' + problem, null);
+    AgentProtocolException protocolError(String problem, @Nullable Throwable cause) {
+        return new AgentProtocolException(
+                "invalid response from the agent at " + transport.name() + ": " + problem, cause);
     }
 }

@@ -8,26 +8,25 @@ import java.nio.charset.StandardCharsets;
 import java.util.Optional;
 
 /**
- * Reads the line of a key, or of a change of a key, quickly. It accepts only the exact form in which agents write it,
- * and leaves all other lines to the general JSON reader. There may be millions of these lines, for which that reader
- * takes several times as long.
+ * A fast path for parsing key and event lines, of which there may be millions. It accepts only the exact format that
+ * the agent writes. All other lines are left to the general JSON parser, which is several times slower.
  */
 final class KeyLineParser {
 
-    /** Every number with this many digits fits into a long. */
+    /** Any number with this many digits fits in a long. */
     private static final int MAX_DIGITS = 18;
 
     private final byte[] line;
     private int position;
 
-    /** Whether everything so far had the exact form. After the first difference, the results are worthless. */
+    /** False after the first deviation from the expected format, which invalidates all parsed values. */
     private boolean matches = true;
 
     private KeyLineParser(byte[] line) {
         this.line = line;
     }
 
-    /** Returns what the line says; empty if it does not have this form. */
+    /** Returns the parsed line, or empty if it is not in the expected format. */
     static Optional<InspectLine> parse(byte[] line) {
         return new KeyLineParser(line).parse();
     }
@@ -61,7 +60,7 @@ final class KeyLineParser {
         matches &= tryConsume(token);
     }
 
-    /** Skips this text if it comes next. */
+    /** Consumes the token if it is next in the input. */
     private boolean tryConsume(String token) {
         if (token.length() > line.length - position) {
             return false;
@@ -75,7 +74,7 @@ final class KeyLineParser {
         return true;
     }
 
-    /** Reads a text up to its closing quote. It must not have escapes, or characters outside ASCII. */
+    /** Reads an ASCII string without escapes, including its closing quote. */
     private String readString() {
         int start = position;
         while (position < line.length && line[position] >= ' ' && line[position] != '"' && line[position] != '\\') {
@@ -86,7 +85,7 @@ final class KeyLineParser {
         return value;
     }
 
-    /** Reads a number, which is not negative. */
+    /** Reads a non-negative integer. */
     private long readLong() {
         int start = position;
         long value = 0;

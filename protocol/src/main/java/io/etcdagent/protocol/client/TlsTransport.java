@@ -22,9 +22,8 @@ import javax.net.ssl.X509TrustManager;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Connects to an agent on any host, over TLS 1.3, which every agent supports. The agent's certificate must be signed by
- * one of the trusted authorities, and be valid for the host name or address that is used here. The agent in turn
- * verifies ours.
+ * Connects to a remote agent over mutual TLS 1.3. The agent's certificate must be signed by a trusted CA and be valid
+ * for the given host name or address.
  */
 public final class TlsTransport extends Transport {
 
@@ -32,18 +31,18 @@ public final class TlsTransport extends Transport {
     private final SSLContext context;
 
     /**
-     * Reads the files, which are all PEM. They are read only once: after a renewal, create another transport.
+     * Loads the PEM files once. Create a new transport after a certificate renewal.
      *
-     * @param cert the certificate, and the intermediate certificates of its authority
-     * @param key in PKCS#8, PKCS#1 or SEC 1, without a passphrase
-     * @param cacert the authorities of agents; no others are trusted, not even those that this host trusts
+     * @param cert the client certificate, followed by any intermediate certificates
+     * @param key the unencrypted private key in PKCS#8, PKCS#1 or SEC 1 format
+     * @param cacert the trusted CAs. The system trust store is not used
      */
     public TlsTransport(AgentAddress address, Path cert, Path key, Path cacert) throws TlsFilesException {
         this.address = address;
         this.context = context(cert, key, cacert);
     }
 
-    /** A context that presents this certificate, and trusts only these authorities. */
+    /** Creates a context that presents the given certificate and trusts only the given CAs. */
     static SSLContext context(Path cert, Path key, Path cacert) throws TlsFilesException {
         KeyManagerFactory keyManagers = KeyManagers.read(new PemFile(cert), new PemFile(key));
         X509TrustManager trustManager = new PemFile(cacert).trustManager();
@@ -52,7 +51,7 @@ public final class TlsTransport extends Transport {
             context.init(keyManagers.getKeyManagers(), new TrustManager[] {trustManager}, null);
             return context;
         } catch (GeneralSecurityException e) {
-            throw new TlsFilesException(cert, "TLS cannot be set up with it: " + e.getMessage(), e);
+            throw new TlsFilesException(cert, "cannot initialize TLS: " + e.getMessage(), e);
         }
     }
 
@@ -91,7 +90,7 @@ public final class TlsTransport extends Transport {
             if (cause instanceof GeneralSecurityException) {
                 return Reason.SERVER_CERTIFICATE_UNTRUSTED;
             } else if (cause instanceof SocketException) {
-                // An agent that refuses the certificate closes the connection while the client is still sending.
+                // An agent that rejects the certificate closes the connection while the client is still sending.
                 return Reason.CLIENT_CERTIFICATE_REJECTED;
             }
         }
@@ -111,8 +110,8 @@ public final class TlsTransport extends Transport {
     }
 
     /**
-     * In TLS 1.3, the client completes the handshake before the agent verifies its certificate, and the alert may be
-     * lost.
+     * In TLS 1.3, the client completes the handshake before the server verifies the client certificate, so the alert
+     * may be lost.
      */
     @Override
     Reason earlyCloseReason() {

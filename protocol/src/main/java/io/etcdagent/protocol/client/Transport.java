@@ -3,20 +3,20 @@ package io.etcdagent.protocol.client;
 import io.etcdagent.protocol.client.AgentUnreachableException.Reason;
 import java.time.Duration;
 
-/** How to connect to one agent. */
+/** Opens connections to an agent. */
 public abstract sealed class Transport permits UnixSocketTransport, TlsTransport {
 
-    /** Names the agent in messages for operators, for example by the path of its socket. */
+    /** Returns the agent's address for error messages, such as the socket path. */
     public abstract String name();
 
     /**
      * Opens a connection that is ready for a request.
      *
-     * @throws AgentUnreachableException if there is none within the timeout
+     * @throws AgentUnreachableException if connecting fails or times out
      */
     abstract Connection connect(Duration timeout) throws AgentUnreachableException;
 
-    /** The reason to report if an agent closes a connection before it has sent anything. */
+    /** Returns the reason to report if the agent closes the connection without responding. */
     Reason earlyCloseReason() {
         return Reason.CONNECTION_LOST;
     }

@@ -10,7 +10,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 
-/** Connects to the agent of this host, over its Unix socket. */
+/** Connects to the local agent over its Unix socket. */
 public final class UnixSocketTransport extends Transport {
 
     private final Path path;
@@ -35,8 +35,8 @@ public final class UnixSocketTransport extends Transport {
     }
 
     /**
-     * Finds the reason by the exception's class, because its text is in the operator's language. ECONNREFUSED is a
-     * ConnectException, EACCES and EPERM are a BindException, and ENOENT and ENOTDIR are among all others.
+     * Classifies a failure by exception type, because the message depends on the locale. ECONNREFUSED is reported as
+     * ConnectException, EACCES and EPERM as BindException, and ENOENT and ENOTDIR have no specific type.
      */
     Reason reason(IOException failure) {
         if (failure instanceof SocketTimeoutException) {

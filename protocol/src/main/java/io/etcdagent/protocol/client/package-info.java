@@ -1,9 +1,8 @@
 /**
- * The client of an agent: blocking calls with deadlines, streams that can be closed, errors that say what to do.
+ * A blocking HTTP client for the agent API.
  *
- * <p>Begin with {@link AgentClient}. It connects through a {@link Transport}, over a Unix socket or TLS, and gets a
- * {@link Connection}, which closes itself at its deadline. An {@link Exchange} sends one HTTP request over it and
- * receives the answer, with Apache HttpCore.
+ * <p>The entry point is {@link AgentClient}. For each call, a {@link Transport} opens a {@link Connection} over a Unix
+ * socket or TLS, and an {@link Exchange} sends the request and parses the response with Apache HttpCore.
  */
 @NullMarked
 package io.etcdagent.protocol.client;

@@ -2,7 +2,7 @@ package io.etcdagent.protocol.json;
 
 import org.jspecify.annotations.Nullable;
 
-/** A text that is not the expected message: it is not JSON, or lacks a required field. */
+/** Thrown when the input is not valid JSON or does not match the expected message type. */
 public final class MalformedMessageException extends Exception {
 
     private static final long serialVersionUID = 1;

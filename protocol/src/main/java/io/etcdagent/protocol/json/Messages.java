@@ -22,24 +22,23 @@ import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Turns messages into JSON and back.
+ * Serializes and parses protocol messages. Thread-safe.
  *
- * <p>Absent values are left out of the JSON. Every field of a message that was read has a value, unless it is
- * {@link Nullable}. The generated readers set missing fields to {@code null}, so this class checks them. Thread-safe.
+ * <p>Null values are omitted from the JSON. The generated adapters set missing fields to {@code null}, so this class
+ * verifies after parsing that only {@link Nullable} fields are missing.
  */
 public final class Messages {
 
-    /** The parser gives positions only within the text of its exceptions. */
+    /** The parser reports positions only in its exception messages. */
     private static final Pattern POSITION = Pattern.compile("(?:at )?at position: ([0-9]{1,9})");
 
-    // One instance of each for the whole process: all instances share lists that grow with each new one, and that are
-    // not thread-safe.
+    // Shared by the whole process, because creating a Jsonb appends to static lists that are not thread-safe.
     private static final Jsonb LENIENT = createJsonb(false);
     private static final Jsonb STRICT = createJsonb(true);
 
     private static final Map<Class<?>, List<RecordComponent>> COMPONENTS = new ConcurrentHashMap<>();
 
-    /** Contains only components that were null in some message, because finding this out is slow. */
+    /** Caches the slow annotation lookup, which is only needed for components that were null in a message. */
     private static final Map<RecordComponent, Boolean> NULLABLE = new ConcurrentHashMap<>();
 
     private Messages() {}
@@ -53,17 +52,17 @@ public final class Messages {
                 .build();
     }
 
-    /** The message on one line, in UTF-8, without a line end. */
+    /** Serializes a message as UTF-8 on one line, without a trailing newline. */
     public static byte[] toBytes(Record message) {
         return jsonType(message).toJsonBytes(message);
     }
 
-    /** The message on one line, without a line end. */
+    /** Serializes a message on one line, without a trailing newline. */
     public static String toJson(Record message) {
         return jsonType(message).toJson(message);
     }
 
-    /** The message over several lines, for people; without a line end after the last. */
+    /** Serializes a message with indentation, without a trailing newline. */
     public static String toPrettyJson(Record message) {
         return jsonType(message).toJsonPretty(message);
     }
@@ -74,18 +73,17 @@ public final class Messages {
     }
 
     /**
-     * Reads a text that consists of one message. Unknown fields are skipped, as the reader of an answer must do.
+     * Parses a single message, ignoring unknown fields. Use this for responses.
      *
-     * @throws MalformedMessageException if the text is not JSON, continues after the message, or lacks a field that is not
-     *     nullable
+     * @throws MalformedMessageException if the input is not JSON, has trailing data or lacks a required field
      */
     public static <T extends Record> T read(byte[] json, Class<T> type) throws MalformedMessageException {
         return read(LENIENT, json, type);
     }
 
     /**
-     * Like {@link #read(byte[], Class)}, but refuses unknown fields. That is for requests: a misspelt {@code dryRun}
-     * must not be ignored.
+     * Like {@link #read(byte[], Class)}, but rejects unknown fields. Use this for requests, where a misspelled {@code
+     * dryRun} must not be ignored.
      */
     public static <T extends Record> T readStrict(byte[] json, Class<T> type) throws MalformedMessageException {
         return read(STRICT, json, type);
@@ -106,7 +104,7 @@ public final class Messages {
             T message = jsonb.type(type).fromJson(reader);
             int end = position(reader.location(), json.length);
             if (!new String(json, end, json.length - end, StandardCharsets.UTF_8).isBlank()) {
-                throw malformed(end, "more text after the end of the message", null);
+                throw malformed(end, "unexpected data after the end of the message", null);
             }
             return message;
         } catch (JsonException
@@ -114,28 +112,28 @@ public final class Messages {
                 | IndexOutOfBoundsException
                 | IllegalArgumentException
                 | ArithmeticException e) {
-            // The parser throws its own exception for most mistakes, and the second one for an unknown field. A
-            // truncated text or an absurd number can cause the others.
+            // The parser throws JsonException for most errors and IllegalStateException for an unknown field. Truncated
+            // input and out-of-range numbers can cause the other exceptions.
             String errorMessage = String.valueOf(e.getMessage());
             throw malformed(position(errorMessage, json.length), POSITION.split(errorMessage, 2)[0].strip(), e);
         } catch (StackOverflowError e) {
-            // The parser skips an unknown field by recursion.
-            throw malformed(json.length, "too many levels", e);
+            // The parser skips unknown fields recursively.
+            throw malformed(json.length, "nesting too deep", e);
         }
     }
 
-    /** The position that the text of an exception names. If it names none, the parser had reached the end. */
+    /** Extracts the position from a parser error. An error without a position occurred at the end of the input. */
     private static int position(String errorMessage, int end) {
         Matcher position = POSITION.matcher(errorMessage);
         return position.find() ? Math.min(Integer.parseInt(position.group(1)), end) : end;
     }
 
     private static MalformedMessageException malformed(int position, String problem, @Nullable Throwable cause) {
-        return new MalformedMessageException("not the JSON expected, at byte " + position + ": " + problem, cause);
+        return new MalformedMessageException("invalid JSON at byte " + position + ": " + problem, cause);
     }
 
     private static MalformedMessageException missing(String field) {
-        return new MalformedMessageException("the field \"" + field + "\" is missing", null);
+        return new MalformedMessageException("required field \"" + field + "\" is missing", null);
     }
 
     private static void checkFields(Record message, String path) throws MalformedMessageException {
@@ -183,7 +181,7 @@ public final class Messages {
     }
 
     /**
-     * The same adapter for every {@link WireEnum}. The adapters that the library generates fill static tables, and are not
+     * Creates the adapter for a {@link WireEnum}. The generated enum adapters fill static tables and are not
      * thread-safe.
      */
     private static @Nullable JsonAdapter<?> wireEnumAdapter(Type type, Jsonb jsonb) {
@@ -209,7 +207,7 @@ public final class Messages {
             String wireName = reader.readString();
             WireEnum value = constants.get(wireName);
             if (value == null) {
-                throw new JsonDataException("the word " + wireName + " is not known");
+                throw new JsonDataException("unknown value " + wireName);
             }
             return value;
         }

@@ -1,4 +1,4 @@
-/** Turns messages into JSON and back. */
+/** JSON serialization of protocol messages. */
 @NullMarked
 package io.etcdagent.protocol.json;
 

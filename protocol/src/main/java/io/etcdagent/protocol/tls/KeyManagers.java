@@ -11,7 +11,7 @@ import java.security.cert.X509Certificate;
 import java.util.List;
 import javax.net.ssl.KeyManagerFactory;
 
-/** A private key and its certificate, with which a client or a server identifies itself. */
+/** Loads the certificate and private key that identify a TLS client or server. */
 public final class KeyManagers {
 
     private static final char[] NO_PASSWORD = {};
@@ -19,31 +19,30 @@ public final class KeyManagers {
     private KeyManagers() {}
 
     /**
-     * Reads the two files, for use with TLS.
+     * Creates a key manager factory from PEM files.
      *
-     * @param certFile the certificate, followed by the intermediate certificates of its authority
-     * @throws TlsFilesException if a file is missing, unreadable or not PEM of its kind, or if the key does not belong
-     *     to the certificate
+     * @param certFile the certificate, followed by any intermediate certificates
+     * @throws TlsFilesException if a file is missing, unreadable or malformed, or the key does not match the
+     *     certificate
      */
     public static KeyManagerFactory read(PemFile certFile, PemFile keyFile) throws TlsFilesException {
         List<X509Certificate> chain = certFile.certificates();
         PrivateKey key = keyFile.privateKey();
         checkKeyMatches(chain.get(0).getPublicKey(), key, certFile.path(), keyFile.path());
         try {
-            // The default type of store encrypts the key ten thousand times over, which would take most of the time
-            // that an agent needs to start.
+            // The default key store type encrypts the key with 10,000 iterations, which would dominate startup time.
             KeyStore keyStore = KeyStore.getInstance("JKS");
             keyStore.load(null, null);
-            keyStore.setKeyEntry("own", key, NO_PASSWORD, chain.toArray(X509Certificate[]::new));
+            keyStore.setKeyEntry("identity", key, NO_PASSWORD, chain.toArray(X509Certificate[]::new));
             KeyManagerFactory factory = KeyManagerFactory.getInstance(KeyManagerFactory.getDefaultAlgorithm());
             factory.init(keyStore, NO_PASSWORD);
             return factory;
         } catch (GeneralSecurityException | IOException e) {
-            throw new TlsFilesException(certFile.path(), "TLS cannot be set up with it: " + e.getMessage(), e);
+            throw new TlsFilesException(certFile.path(), "cannot initialize TLS: " + e.getMessage(), e);
         }
     }
 
-    /** Checks that key and certificate belong together. Otherwise the only symptom would be a refused handshake. */
+    /** Detects a mismatched key early. Otherwise, the only symptom would be a failed handshake. */
     private static void checkKeyMatches(PublicKey publicKey, PrivateKey key, Path certFile, Path keyFile)
             throws TlsFilesException {
         byte[] probe = {1};
@@ -63,8 +62,8 @@ public final class KeyManagers {
                 return;
             }
         } catch (GeneralSecurityException e) {
-            throw new TlsFilesException(keyFile, "is not the key of the certificate in " + certFile, e);
+            throw new TlsFilesException(keyFile, "private key does not match the certificate in " + certFile, e);
         }
-        throw new TlsFilesException(keyFile, "is not the key of the certificate in " + certFile, null);
+        throw new TlsFilesException(keyFile, "private key does not match the certificate in " + certFile, null);
     }
 }

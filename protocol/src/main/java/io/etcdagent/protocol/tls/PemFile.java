@@ -28,31 +28,31 @@ import javax.net.ssl.TrustManagerFactory;
 import javax.net.ssl.X509TrustManager;
 
 /**
- * A PEM file with certificates or with a private key.
+ * A PEM file that contains certificates or a private key.
  *
- * @param accessDeniedMessage returns the message for a file that may not be read; it depends on the program, and on its user
+ * @param accessDeniedMessage maps the path to the error message for a permission failure
  */
 public record PemFile(Path path, UnaryOperator<String> accessDeniedMessage) {
 
     private static final Pattern PRIVATE_KEY_BLOCK =
             Pattern.compile("-----BEGIN ((?:[A-Z]+ )?)PRIVATE KEY-----(.*?)-----END", Pattern.DOTALL);
 
-    /** Other parts of a file with certificates. etcd ignores them, but the JDK would take them for certificates. */
+    /** etcd ignores these blocks in a certificate file, but the JDK would try to parse them as certificates. */
     private static final Pattern NON_CERTIFICATE_BLOCK =
             Pattern.compile("-----BEGIN [A-Z ]*(?:PRIVATE KEY|PARAMETERS)-----.*?-----END [^-]+-----", Pattern.DOTALL);
 
     /** AlgorithmIdentifier rsaEncryption with its NULL parameter (RFC 8017, appendix A.1). */
     private static final byte[] RSA = HexFormat.of().parseHex("300d06092a864886f70d0101010500");
 
-    /** id-ecPublicKey (RFC 5480, 2.1.1); in an AlgorithmIdentifier the curve follows. */
+    /** id-ecPublicKey (RFC 5480, section 2.1.1). In an AlgorithmIdentifier, it is followed by the curve. */
     private static final byte[] EC_PUBLIC_KEY = HexFormat.of().parseHex("06072a8648ce3d0201");
 
-    /** A file that is read as the user who started this program. */
+    /** Creates an instance with the default message for permission failures. */
     public PemFile(Path path) {
-        this(path, file -> "you may not read it; see: ls -l " + file);
+        this(path, file -> "permission denied. Check: ls -l " + file);
     }
 
-    /** All certificates in the file, at least one. */
+    /** Returns the certificates in the file. The list is never empty. */
     public List<X509Certificate> certificates() throws TlsFilesException {
         String text = new String(read(), StandardCharsets.ISO_8859_1);
         byte[] pem = NON_CERTIFICATE_BLOCK.matcher(text).replaceAll("").getBytes(StandardCharsets.ISO_8859_1);
@@ -62,15 +62,15 @@ public record PemFile(Path path, UnaryOperator<String> accessDeniedMessage) {
                             .map(X509Certificate.class::cast)
                             .toList();
             if (chain.isEmpty()) {
-                throw new TlsFilesException(path, "no PEM certificate in it", null);
+                throw new TlsFilesException(path, "no PEM certificate found", null);
             }
             return chain;
         } catch (CertificateException e) {
-            throw new TlsFilesException(path, "not a readable PEM certificate: " + e.getMessage(), e);
+            throw new TlsFilesException(path, "invalid PEM certificate: " + e.getMessage(), e);
         }
     }
 
-    /** Trusts what the authorities in the file have signed, and nothing else. */
+    /** Returns a trust manager that trusts only the CAs in this file. */
     public X509TrustManager trustManager() throws TlsFilesException {
         List<X509Certificate> authorities = certificates();
         try {
@@ -83,19 +83,18 @@ public record PemFile(Path path, UnaryOperator<String> accessDeniedMessage) {
             factory.init(trustStore);
             return (X509TrustManager) factory.getTrustManagers()[0];
         } catch (GeneralSecurityException | IOException e) {
-            throw new TlsFilesException(path, "nobody can be verified with it: " + e.getMessage(), e);
+            throw new TlsFilesException(path, "cannot create a trust store: " + e.getMessage(), e);
         }
     }
 
-    /** The first private key in the file: PKCS#8, PKCS#1 (RSA) or SEC 1 (EC), without a passphrase. */
+    /** Returns the first private key in the file, which must be unencrypted PKCS#8, PKCS#1 (RSA) or SEC 1 (EC). */
     public PrivateKey privateKey() throws TlsFilesException {
         Matcher matcher = PRIVATE_KEY_BLOCK.matcher(new String(read(), StandardCharsets.US_ASCII));
         if (!matcher.find()) {
-            throw new TlsFilesException(path, "no PEM private key in it", null);
+            throw new TlsFilesException(path, "no PEM private key found", null);
         }
         if (matcher.group().contains("ENCRYPTED")) {
-            throw new TlsFilesException(
-                    path, "the private key has a passphrase; etcd cannot use such a key either", null);
+            throw new TlsFilesException(path, "encrypted private keys are not supported", null);
         }
         try {
             byte[] der = Base64.getMimeDecoder().decode(matcher.group(2));
@@ -103,14 +102,14 @@ public record PemFile(Path path, UnaryOperator<String> accessDeniedMessage) {
                 case "" -> decode(der, "RSA", "EC", "EdDSA");
                 case "RSA " -> decode(pkcs8(RSA, der), "RSA");
                 case "EC " -> decode(pkcs8(der(0x30, EC_PUBLIC_KEY, curve(der)), der), "EC");
-                default -> throw new InvalidKeySpecException("unknown kind of key: " + matcher.group(1));
+                default -> throw new InvalidKeySpecException("unsupported key type: " + matcher.group(1));
             };
         } catch (GeneralSecurityException | IllegalArgumentException | IndexOutOfBoundsException e) {
-            throw new TlsFilesException(path, "not a readable private key: " + e.getMessage(), e);
+            throw new TlsFilesException(path, "invalid private key: " + e.getMessage(), e);
         }
     }
 
-    /** The JDK needs to know the algorithm, although the envelope names it. */
+    /** Tries each algorithm in turn, because the JDK does not infer it from the PKCS#8 structure. */
     private static PrivateKey decode(byte[] pkcs8, String... algorithms) throws GeneralSecurityException {
         for (int i = 0; ; i++) {
             try {
@@ -124,25 +123,25 @@ public record PemFile(Path path, UnaryOperator<String> accessDeniedMessage) {
     }
 
     /**
-     * Adds the envelope that the JDK requires (RFC 5208: version, algorithm, key). kubeadm, cfssl and older openssl
-     * write keys without it.
+     * Wraps a key in the PKCS#8 structure that the JDK requires (RFC 5208: version, algorithm, key). kubeadm, cfssl and
+     * older OpenSSL versions write keys without it.
      */
     private static byte[] pkcs8(byte[] algorithm, byte[] key) {
         return der(0x30, new byte[] {2, 1, 0}, algorithm, der(0x04, key));
     }
 
-    /** The curve's identifier from an ECPrivateKey (RFC 5915): version, key, {@code [0]} curve. */
+    /** Extracts the curve OID from an ECPrivateKey (RFC 5915: version, key, {@code [0]} curve). */
     private static byte[] curve(byte[] key) throws InvalidKeySpecException {
         int versionOffset = key[1] < 0 ? 2 + (key[1] & 0x7f) : 2;
         int keyOffset = versionOffset + 3;
         int curveOffset = keyOffset + 2 + key[keyOffset + 1];
         if (curveOffset >= key.length || key[curveOffset] != (byte) 0xa0) {
-            throw new InvalidKeySpecException("the EC key does not name its curve");
+            throw new InvalidKeySpecException("the EC key does not specify a named curve");
         }
         return Arrays.copyOfRange(key, curveOffset + 2, curveOffset + 2 + key[curveOffset + 1]);
     }
 
-    /** An element of ASN.1. Its length is in the fewest octets, as DER requires. */
+    /** Encodes an ASN.1 element, using the shortest length form as DER requires. */
     private static byte[] der(int tag, byte[]... parts) {
         ByteArrayOutputStream content = new ByteArrayOutputStream();
         Arrays.stream(parts).forEach(content::writeBytes);
@@ -168,7 +167,7 @@ public record PemFile(Path path, UnaryOperator<String> accessDeniedMessage) {
         } catch (AccessDeniedException e) {
             throw new TlsFilesException(path, accessDeniedMessage.apply(path.toString()), e);
         } catch (IOException e) {
-            throw new TlsFilesException(path, "cannot be read: " + e.getMessage(), e);
+            throw new TlsFilesException(path, "read failed: " + e.getMessage(), e);
         }
     }
 }

@@ -3,7 +3,7 @@ package io.etcdagent.protocol.tls;
 import java.nio.file.Path;
 import org.jspecify.annotations.Nullable;
 
-/** A certificate or key file that cannot be used; the message names the file, the fault and what to do. */
+/** Thrown when a certificate or key file is unusable. The message starts with the file name. */
 public final class TlsFilesException extends Exception {
 
     private static final long serialVersionUID = 1;

@@ -1,4 +1,4 @@
-/** Certificates and keys in files, as etcd's tools write them. */
+/** Loads PEM certificates and keys in the formats that etcd accepts. */
 @NullMarked
 package io.etcdagent.protocol.tls;
 

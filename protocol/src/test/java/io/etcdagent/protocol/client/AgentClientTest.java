@@ -39,7 +39,7 @@ import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** How the client treats each answer of an agent, and missing answers. */
+/** Tests how the client handles valid, invalid and missing responses. */
 @Timeout(600)
 class AgentClientTest {
 
@@ -48,7 +48,7 @@ class AgentClientTest {
     private static final Duration LONG_TIMEOUT = Duration.ofSeconds(60);
     private static final Duration SHORT_TIMEOUT = Duration.ofMillis(400);
 
-    /** For answers that must arrive in time, although a busy machine may delay them by some seconds. */
+    /** Long enough for a response to arrive on a loaded machine. */
     private static final Duration MEDIUM_TIMEOUT = Duration.ofSeconds(6);
 
     private static final AlarmsView ALARMS = new AlarmsView(List.of());
@@ -130,7 +130,7 @@ class AgentClientTest {
                 received.body());
     }
 
-    /** A node that is not available answers like this with its health report. */
+    /** An unavailable node returns its health report with this status. */
     @Test
     void call_status503WithJsonBody_returnsBody() throws Exception {
         agent(FakeAgent.json(503, ALARMS));
@@ -145,7 +145,7 @@ class AgentClientTest {
                 FakeAgent.problem(
                         409,
                         new Problem("/problems/conflict", "Refused", 409, "because", List.of(gate), conflict, null)),
-                FakeAgent.problem(418, Problem.of("/problems/of-another-age", "t", 418, "d", null)));
+                FakeAgent.problem(418, Problem.of("/problems/future-type", "t", 418, "d", null)));
         AgentProblemException refused = assertThrows(
                 AgentProblemException.class, () -> client(LONG_TIMEOUT).gates());
         assertEquals("Refused: because", refused.getMessage());
@@ -200,7 +200,7 @@ class AgentClientTest {
         assertThrows(AgentProtocolException.class, () -> client(LONG_TIMEOUT).alarms());
         AgentProtocolException body = assertThrows(
                 AgentProtocolException.class, () -> client(LONG_TIMEOUT).alarms());
-        assertTrue(String.valueOf(body.getMessage()).contains("more than 8388608 bytes"), body::getMessage);
+        assertTrue(String.valueOf(body.getMessage()).contains("exceeds 8388608 bytes"), body::getMessage);
         try (EventStream<OperationEvent> events = client(LONG_TIMEOUT).followOperation("op-1", LONG_TIMEOUT)) {
             assertThrows(AgentProtocolException.class, events::next);
         }
@@ -279,7 +279,7 @@ class AgentClientTest {
         }
     }
 
-    /** The stream lasts longer than a call may take, and longer than it may be silent. */
+    /** The stream outlasts both the call timeout and the idle timeout. */
     @Test
     @Tag("long")
     void follow_heartbeats_preventIdleTimeout() throws Exception {
@@ -307,7 +307,7 @@ class AgentClientTest {
         }
     }
 
-    /** Neither events that have already arrived, nor a failure to read more. */
+    /** Buffered events are discarded, and no read error is reported. */
     @Test
     void follow_afterClose_returnsEmpty() throws Exception {
         agent((request, connection) -> {

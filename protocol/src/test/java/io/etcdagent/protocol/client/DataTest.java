@@ -22,7 +22,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Answers about the data in etcd. */
+/** Tests data streams and snapshot downloads. */
 @Timeout(600)
 class DataTest {
 
@@ -75,7 +75,7 @@ class DataTest {
 
     @Test
     void keys_problemMidStream_throwsProblemException() throws Exception {
-        Problem problem = Problem.of("/problems/compacted", "Gone", 410, "it is gone", null);
+        Problem problem = Problem.of("/problems/compacted", "Gone", 410, "revision compacted", null);
         try (FakeAgent agent = agent(FakeAgent.lines(HEADER, KEY, InspectLine.of(problem)));
                 DataStream keys = client().keys(DataQuery.all(), TIMEOUT)) {
             assertEquals(KEY, keys.next());

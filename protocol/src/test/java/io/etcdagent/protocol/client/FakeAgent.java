@@ -21,15 +21,14 @@ import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.CopyOnWriteArrayList;
 
 /**
- * A server on a real Unix socket that answers as a test has scripted it. A real agent cannot be made to send garbage,
- * to stall, or to lose its connection at a chosen byte.
+ * A scripted server on a real Unix socket. Unlike a real agent, it can send garbage, stall, or drop the connection at a
+ * chosen byte.
  */
 public final class FakeAgent implements AutoCloseable {
 
-    /** A request that was received. */
     public record RecordedRequest(String method, String target, String head, String body) {}
 
-    /** Answers one request. The connection is closed when this returns or throws. */
+    /** Handles one request. The connection is closed afterward. */
     public interface Script {
         void respond(RecordedRequest request, Connection connection) throws IOException, InterruptedException;
     }
@@ -58,7 +57,7 @@ public final class FakeAgent implements AutoCloseable {
             send(Integer.toHexString(text.getBytes(StandardCharsets.UTF_8).length) + "\r\n" + text + "\r\n");
         }
 
-        /** Returns when the client has closed its side. */
+        /** Blocks until the client closes the connection. */
         public void awaitClose() throws IOException {
             in.transferTo(OutputStream.nullOutputStream());
         }
@@ -71,13 +70,13 @@ public final class FakeAgent implements AutoCloseable {
     private final Set<SocketChannel> openChannels = ConcurrentHashMap.newKeySet();
     private final Thread acceptor;
 
-    /** Listens on {@code socket}. Each script serves one connection, and the last one also all that follow. */
+    /** Listens on {@code socket}. Each script serves one connection, and the last script is reused. */
     public FakeAgent(Path socket, Script... scripts) throws IOException {
         this.socket = socket;
         this.scripts.addAll(List.of(scripts));
         this.server = ServerSocketChannel.open(StandardProtocolFamily.UNIX);
         server.bind(UnixDomainSocketAddress.of(socket));
-        this.acceptor = new Thread(this::accept, "scripted-agent");
+        this.acceptor = new Thread(this::accept, "fake-agent");
         acceptor.setDaemon(true);
         acceptor.start();
     }
@@ -116,7 +115,7 @@ public final class FakeAgent implements AutoCloseable {
         return (request, connection) -> connection.send(bytes);
     }
 
-    /** A stream of these lines that ends as it should. */
+    /** Returns a script that streams the messages and ends the stream normally. */
     public static Script lines(Record... messages) {
         return (request, connection) -> {
             sendStreamHeaders(connection);
@@ -127,7 +126,7 @@ public final class FakeAgent implements AutoCloseable {
         };
     }
 
-    /** A stream of these lines, after which the connection is lost. */
+    /** Returns a script that streams the messages and then drops the connection. */
     public static Script truncatedLines(Record... messages) {
         return (request, connection) -> {
             sendStreamHeaders(connection);
@@ -146,7 +145,7 @@ public final class FakeAgent implements AutoCloseable {
             try {
                 SocketChannel channel = server.accept();
                 openChannels.add(channel);
-                Thread thread = new Thread(() -> serve(channel), "scripted-connection");
+                Thread thread = new Thread(() -> serve(channel), "fake-connection");
                 thread.setDaemon(true);
                 thread.start();
             } catch (IOException e) {
@@ -163,13 +162,12 @@ public final class FakeAgent implements AutoCloseable {
             Script script = scripts.size() > 1 ? scripts.remove() : scripts.element();
             script.respond(request, new Connection(in, Channels.newOutputStream(channel)));
         } catch (IOException | InterruptedException e) {
-            // The client went away in the middle, which some tests want.
+            // Some tests disconnect the client mid-response.
         } finally {
             openChannels.remove(channel);
         }
     }
 
-    /** Reads one request. */
     static RecordedRequest read(InputStream in) throws IOException {
         StringBuilder text = new StringBuilder();
         int bodyStart = -1;
@@ -193,7 +191,7 @@ public final class FakeAgent implements AutoCloseable {
         byte[] bytes = new byte[4096];
         int count = in.read(bytes);
         if (count < 0) {
-            throw new IOException("the client closed before its request was complete");
+            throw new IOException("connection closed before the request was complete");
         }
         text.append(new String(bytes, 0, count, StandardCharsets.ISO_8859_1));
     }

@@ -14,7 +14,7 @@ import javax.net.ssl.SSLContext;
 import javax.net.ssl.SSLServerSocket;
 import javax.net.ssl.SSLSocket;
 
-/** Like {@link FakeAgent}, but over TLS. It requires a certificate from every client. */
+/** Like {@link FakeAgent}, but over mutual TLS. */
 public final class FakeTlsAgent implements AutoCloseable {
 
     private final SSLServerSocket server;
@@ -23,14 +23,14 @@ public final class FakeTlsAgent implements AutoCloseable {
     private final List<String> clients = new CopyOnWriteArrayList<>();
     private final Set<SSLSocket> openSockets = ConcurrentHashMap.newKeySet();
 
-    /** Listens on 127.0.0.1; the script serves every connection. */
+    /** Listens on 127.0.0.1 and serves every connection with the script. */
     public FakeTlsAgent(TestCa.Issued identity, Path clientCa, Script script) throws Exception {
         this.script = script;
         SSLContext context = TlsTransport.context(identity.cert(), identity.key(), clientCa);
         server = (SSLServerSocket) context.getServerSocketFactory()
                 .createServerSocket(0, 50, InetAddress.getByAddress(new byte[] {127, 0, 0, 1}));
         server.setNeedClientAuth(true);
-        Thread acceptor = new Thread(this::accept, "scripted-tls-agent");
+        Thread acceptor = new Thread(this::accept, "fake-tls-agent");
         acceptor.setDaemon(true);
         acceptor.start();
     }
@@ -43,7 +43,7 @@ public final class FakeTlsAgent implements AutoCloseable {
         return requests;
     }
 
-    /** The TLS version and the certificate's subject of each client. */
+    /** Returns the TLS version and certificate subject of each client. */
     public List<String> clients() {
         return clients;
     }
@@ -53,7 +53,7 @@ public final class FakeTlsAgent implements AutoCloseable {
             try {
                 SSLSocket client = (SSLSocket) server.accept();
                 openSockets.add(client);
-                Thread thread = new Thread(() -> serve(client), "scripted-tls-connection");
+                Thread thread = new Thread(() -> serve(client), "fake-tls-connection");
                 thread.setDaemon(true);
                 thread.start();
             } catch (IOException e) {
@@ -71,7 +71,7 @@ public final class FakeTlsAgent implements AutoCloseable {
             requests.add(request);
             script.respond(request, new Connection(client.getInputStream(), client.getOutputStream()));
         } catch (IOException | InterruptedException e) {
-            // The client went away, or was not let in, which some tests want.
+            // Some tests disconnect the client or use a certificate that is rejected.
         } finally {
             openSockets.remove(client);
         }

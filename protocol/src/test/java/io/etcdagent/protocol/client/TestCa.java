@@ -9,17 +9,17 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
 
-/** A certificate authority, made with openssl as operators do it. */
+/** A certificate authority backed by the openssl command. */
 public final class TestCa {
 
-    /** The formats of private keys that are usual for etcd. */
+    /** The private key formats commonly used with etcd. */
     public enum KeyFormat {
         PKCS8,
         /** PKCS#1 for RSA, SEC 1 for EC. */
         TRADITIONAL
     }
 
-    /** A certificate and its key, PEM. */
+    /** The PEM files of a certificate and its key. */
     public record Issued(Path cert, Path key) {}
 
     private static final int VALIDITY_DAYS = 10;
@@ -32,7 +32,7 @@ public final class TestCa {
         this.root = root;
     }
 
-    /** Creates an authority in a directory of its own. */
+    /** Creates a CA in the given directory. */
     public static TestCa create(Path directory) throws IOException {
         Files.createDirectories(directory);
         Issued root = new Issued(directory.resolve("ca.pem"), directory.resolve("ca-key.pem"));
@@ -53,7 +53,7 @@ public final class TestCa {
         return issue(name, subjectAltName, "EC", KeyFormat.PKCS8);
     }
 
-    /** Issues a certificate with a key of that algorithm, EC or RSA, in that format. */
+    /** Issues a certificate with an EC or RSA key in the given format. */
     public Issued issue(String name, String subjectAltName, String algorithm, KeyFormat format) {
         Issued issued = issue(name, subjectAltName, algorithm, "serverAuth,clientAuth", VALIDITY_DAYS);
         if (format == KeyFormat.PKCS8) {

@@ -30,7 +30,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** A client and an agent that verify each other's certificates. */
+/** Tests mutual certificate verification and the reported failure reasons. */
 @TestInstance(TestInstance.Lifecycle.PER_CLASS)
 final class TlsTransportTest {
 
@@ -112,7 +112,7 @@ final class TlsTransportTest {
     void connect_clientCertificateRejected_reportsReason() throws Exception {
         try (FakeTlsAgent agent = agent(server)) {
             for (Issued identity : List.of(
-                    otherAuthority.issue("stranger", "DNS:controller"),
+                    otherAuthority.issue("untrusted", "DNS:controller"),
                     authority.issueExpired("old-client", "DNS:controller"))) {
                 AgentUnreachableException failure =
                         assertUnreachable(client(agent.port(), identity, authority.ca(), LONG_TIMEOUT));
@@ -133,7 +133,7 @@ final class TlsTransportTest {
                     assertUnreachable(client(plain.getLocalPort(), client, authority.ca(), LONG_TIMEOUT));
             assertEquals(Reason.TLS_HANDSHAKE_FAILED, noTls.reason(), noTls.getMessage());
         }
-        // The port is bound, so that nobody else can listen on it.
+        // Binding the port without listening keeps other processes from using it.
         try (Socket boundSocket = new Socket()) {
             boundSocket.bind(new InetSocketAddress(HOST, 0));
             AgentUnreachableException notListening =
@@ -165,7 +165,7 @@ final class TlsTransportTest {
         }
     }
 
-    /** Sends the head of a TLS record of 16 KiB, and then a single byte of it now and then. */
+    /** Sends the header of a 16 KiB TLS record, followed by one byte at a time. */
     private static void sendSlowly(ServerSocket server) {
         try (Socket socket = server.accept()) {
             socket.getOutputStream().write(new byte[] {0x16, 3, 3, 0x40, 0});
@@ -180,7 +180,7 @@ final class TlsTransportTest {
 
     @Test
     void constructor_invalidFiles_namesFile() throws Exception {
-        assertFileError(client.cert(), server.key(), authority.ca(), "is not the key of the certificate");
+        assertFileError(client.cert(), server.key(), authority.ca(), "does not match the certificate");
         assertFileError(directory.resolve("none.pem"), client.key(), authority.ca(), "none.pem: no such file");
         assertFileError(client.cert(), client.cert(), authority.ca(), "no PEM private key");
         assertFileError(client.cert(), client.key(), client.key(), "-key.pem: ");

@@ -32,14 +32,14 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Connecting, reading and writing, and what ends the wait for each of them. */
+/** Tests timeouts, cancellation and error classification on a Unix socket. */
 @Timeout(600)
 class UnixSocketTransportTest {
 
     private static final Duration LONG_TIMEOUT = Duration.ofSeconds(60);
     private static final Duration SHORT_TIMEOUT = Duration.ofMillis(300);
 
-    /** More than the kernel buffers for somebody who does not read. */
+    /** Exceeds the kernel's socket buffers. */
     private static final byte[] LARGE_PAYLOAD = new byte[16 << 20];
 
     @TempDir
@@ -102,7 +102,7 @@ class UnixSocketTransportTest {
         assertEquals(Reason.SOCKET_REFUSED, connectFailure(socket(), LONG_TIMEOUT));
     }
 
-    /** Tests may run as root, to whom access is never denied. So this only checks how exceptions are interpreted. */
+    /** Uses synthetic exceptions, because tests may run as root, which is never denied access. */
     @Test
     void reason_isIndependentOfLocale() {
         UnixSocketTransport existing = new UnixSocketTransport(socket());
@@ -175,7 +175,7 @@ class UnixSocketTransportTest {
             connection.close();
         }
         long after = countOpenFiles();
-        assertTrue(after < before + 20, () -> before + " became " + after);
+        assertTrue(after < before + 20, () -> "open files grew from " + before + " to " + after);
         for (Thread thread : Thread.getAllStackTraces().keySet()) {
             if (thread.getName().equals("agent-connection-timer") && !existingThreads.contains(thread)) {
                 thread.join(LONG_TIMEOUT.toMillis() / 2);
@@ -203,7 +203,7 @@ class UnixSocketTransportTest {
                 .reason();
     }
 
-    /** Connects until the kernel accepts no more connections, and returns them. */
+    /** Opens connections until the listen backlog is full. */
     private List<SocketChannel> fillBacklog() throws IOException {
         List<SocketChannel> backlog = new ArrayList<>();
         while (true) {
@@ -231,7 +231,7 @@ class UnixSocketTransportTest {
         }
     }
 
-    /** A call in another thread. */
+    /** Runs a call on another thread. */
     private static final class BackgroundCall<T> {
 
         private final FutureTask<T> task;
@@ -248,7 +248,10 @@ class UnixSocketTransportTest {
             return task.get(LONG_TIMEOUT.toSeconds(), TimeUnit.SECONDS);
         }
 
-        /** Waits until the thread reads or writes in the JDK's channel, in {@code read} or, since 21, {@code blockingRead}. */
+        /**
+         * Waits until the thread is in a matching SocketChannelImpl method, such as {@code read} or, since JDK 21,
+         * {@code blockingRead}.
+         */
         void awaitBlockedIn(String method) throws InterruptedException {
             for (long startNanos = System.nanoTime(); System.nanoTime() - startNanos < LONG_TIMEOUT.toNanos(); ) {
                 for (StackTraceElement frame : thread.getStackTrace()) {
@@ -259,7 +262,7 @@ class UnixSocketTransportTest {
                 }
                 TimeUnit.MILLISECONDS.sleep(5);
             }
-            throw new AssertionError("it never came to " + method);
+            throw new AssertionError("thread never entered " + method);
         }
     }
 }

@@ -8,7 +8,7 @@ import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
 
-/** Lets several threads write and read the first messages of a process at the same time. Fails if one of them fails. */
+/** Serializes and parses a message on several threads at once, as the first use of {@link Messages}. */
 public final class ConcurrentFirstUse implements Callable<String> {
 
     private static final int THREADS = 8;
@@ -16,7 +16,7 @@ public final class ConcurrentFirstUse implements Callable<String> {
     @Override
     public String call() throws Exception {
         CyclicBarrier barrier = new CyclicBarrier(THREADS);
-        // The library finds its adapters with the class loader of the thread.
+        // The JSON library loads its adapters through the context class loader.
         ClassLoader classLoader = ConcurrentFirstUse.class.getClassLoader();
         ExecutorService threads = Executors.newFixedThreadPool(THREADS, task -> {
             Thread thread = new Thread(task);

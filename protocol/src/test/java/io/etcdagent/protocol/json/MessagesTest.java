@@ -51,7 +51,7 @@ class MessagesTest {
         assertEquals(message, Messages.read(utf8(Messages.toPrettyJson(message)), message.getClass()));
     }
 
-    /** Loads the classes again each time, as in a new process. */
+    /** Uses a fresh class loader for each repetition to simulate a new process. */
     @RepeatedTest(30)
     @Tag("long")
     void firstUse_isThreadSafe() throws Exception {
@@ -82,7 +82,7 @@ class MessagesTest {
 
     @Test
     void readStrict_unknownField_throwsAtAnyDepth() throws MalformedMessageException {
-        UnlockRequest unlock = new UnlockRequest("op-1", "its host burnt", true);
+        UnlockRequest unlock = new UnlockRequest("op-1", "host lost", true);
         assertEquals(unlock, Messages.readStrict(Messages.toBytes(unlock), UnlockRequest.class));
         String misspelled = "{\"kind\":\"restart\",\"dryrun\":" + "[".repeat(60_000);
         MalformedMessageException failure = assertThrows(
@@ -93,17 +93,17 @@ class MessagesTest {
     @Test
     void read_malformedInput_reportsPositionAndReason() throws MalformedMessageException {
         assertMalformed("", GateView.class, "at byte 0");
-        assertMalformed("{\"name\":\"n\",\"hard\":maybe}", GateView.class, "not the JSON expected, at byte ");
-        // The library words it in one of two ways.
+        assertMalformed("{\"name\":\"n\",\"hard\":maybe}", GateView.class, "invalid JSON at byte ");
+        // The library's error message varies.
         assertMalformed("null", GateView.class, "");
         assertMalformed("{\"queue\":[]}{}", LockView.class, "at byte 12");
         assertEquals(new LockView(null, List.of(), null), read("{\"queue\":[]} \r\n", LockView.class));
         assertMalformed("{\"kind\":\"explode\"}", OperationRequest.class, "explode");
-        assertMalformed("{\"kind\":null}", OperationRequest.class, "the field \"kind\" is missing");
+        assertMalformed("{\"kind\":null}", OperationRequest.class, "required field \"kind\" is missing");
         String gates = "{\"memberId\":\"1\",\"memberName\":\"a\",\"passed\":true,\"gates\":[%s]}";
-        assertMalformed(gates.formatted("null"), GatesReport.class, "the field \"gates[0]\" is missing");
+        assertMalformed(gates.formatted("null"), GatesReport.class, "required field \"gates[0]\" is missing");
         assertMalformed(gates.formatted("{\"name\":\"n\"}"), GatesReport.class, "\"gates[0].evidence\" is missing");
-        assertMalformed("{\"x\":" + "[".repeat(1_000_000), GateView.class, "too many levels");
+        assertMalformed("{\"x\":" + "[".repeat(1_000_000), GateView.class, "nesting too deep");
     }
 
     @Test
@@ -137,7 +137,7 @@ class MessagesTest {
                 rejected++;
             }
         }
-        assertTrue(rejected > 100, "only " + rejected + " were refused");
+        assertTrue(rejected > 100, "only " + rejected + " inputs were rejected");
     }
 
     private static void assertMalformed(String json, Class<? extends Record> type, String expectedMessage) {

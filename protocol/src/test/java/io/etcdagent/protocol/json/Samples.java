@@ -13,7 +13,7 @@ import java.util.List;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
-/** Sample messages, made from the declarations of their records. */
+/** Generates sample messages from the record declarations. */
 final class Samples {
 
     private static final String TEXT = "a \"quoted\" line\nand another \u00fc \ud83d\udd12";
@@ -22,12 +22,12 @@ final class Samples {
 
     private Samples() {}
 
-    /** Two samples of every message: one with all values, and one without the optional ones. */
+    /** Returns two samples per message type, with and without the optional fields. */
     static Stream<Record> all() {
         return messages().stream().flatMap(type -> Stream.<Record>of(full(type), create(type, false)));
     }
 
-    /** A sample with all values. */
+    /** Returns a sample with all fields set. */
     static <T extends Record> T full(Class<T> type) {
         return create(type, true);
     }
@@ -94,7 +94,7 @@ final class Samples {
             case "int" -> full ? Integer.MAX_VALUE : 0;
             case "long", "Long" -> full ? Long.MAX_VALUE : 0L;
             case "Double" -> 2.5;
-            default -> throw new AssertionError("no sample of " + rawType);
+            default -> throw new AssertionError("no sample value for " + rawType);
         };
     }
 }

@@ -104,7 +104,7 @@ public final class ClientTls {
         try {
             return builder.build();
         } catch (SSLException e) {
-            throw new TlsFilesException(files.ca(), "TLS cannot be set up with it: " + e.getMessage(), e);
+            throw new TlsFilesException(files.ca(), "cannot initialize TLS: " + e.getMessage(), e);
         }
     }
 }

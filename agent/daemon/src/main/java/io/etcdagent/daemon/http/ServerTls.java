@@ -60,7 +60,7 @@ record ServerTls(SslContext context, X509TrustManager trustManager) {
                     .build();
             return new ServerTls(context, trustManager);
         } catch (SSLException e) {
-            throw new TlsFilesException(files.cert(), "TLS cannot be set up with it: " + e.getMessage(), e);
+            throw new TlsFilesException(files.cert(), "cannot initialize TLS: " + e.getMessage(), e);
         }
     }
 

@@ -78,23 +78,26 @@ class ClientTlsTest {
     @Test
     void createContext_invalidCaFile_namesTheFile() throws IOException {
         String certificate = Files.readString(certificates.ca());
-        assertRejected(directory, client.key(), directory + ": cannot be read: ");
+        assertRejected(directory, client.key(), directory + ": read failed: ");
         Path empty = write("empty.pem", "");
-        assertRejected(empty, client.key(), empty + ": no PEM certificate in it");
+        assertRejected(empty, client.key(), empty + ": no PEM certificate found");
         Path truncated = write("cut.pem", certificate.substring(0, certificate.length() / 2));
-        assertRejected(truncated, client.key(), truncated + ": not a readable PEM certificate: ");
+        assertRejected(truncated, client.key(), truncated + ": invalid PEM certificate: ");
     }
 
     @Test
     void createContext_invalidKey_namesTheFile() throws IOException {
         Path rsa = directory.resolve("rsa.pem");
         openssl("genpkey", "-algorithm", "RSA", "-out", rsa.toString());
-        assertRejected(certificates.ca(), rsa, rsa + ": is not the key of the certificate in " + client.certificate());
+        assertRejected(
+                certificates.ca(),
+                rsa,
+                rsa + ": private key does not match the certificate in " + client.certificate());
         for (String kind : List.of("", "RSA ", "EC ", "DSA ")) {
             Path garbled = write(
                     "garbled.pem",
                     "-----BEGIN " + kind + "PRIVATE KEY-----\nMIIB\n-----END " + kind + "PRIVATE KEY-----\n");
-            assertRejected(certificates.ca(), garbled, garbled + ": not a readable private key");
+            assertRejected(certificates.ca(), garbled, garbled + ": invalid private key");
         }
         Path pkcs8 = directory.resolve("modern.pem");
         Path legacy = directory.resolve("old.pem");
@@ -102,7 +105,7 @@ class ClientTlsTest {
         openssl("pkcs8", "-topk8", "-in", keyPath, "-passout", "pass:x", "-out", pkcs8.toString());
         openssl("ec", "-in", keyPath, "-aes128", "-passout", "pass:x", "-out", legacy.toString());
         for (Path key : List.of(pkcs8, legacy)) {
-            assertRejected(certificates.ca(), key, key + ": the private key has a passphrase");
+            assertRejected(certificates.ca(), key, key + ": encrypted private keys are not supported");
         }
     }
 

@@ -133,7 +133,8 @@ class TlsIT {
             IssuedCertificate next = cluster.certificates().issue("next", List.of("DNS:next"));
             renew(certificate, next.certificate());
             statusAfterReloadInterval(connections);
-            assertEquals(Optional.of(key + ": is not the key of the certificate in " + certificate), tls.error());
+            assertEquals(
+                    Optional.of(key + ": private key does not match the certificate in " + certificate), tls.error());
             renew(key, next.key());
             statusAfterReloadInterval(connections);
             assertEquals(Optional.empty(), tls.error());

@@ -197,7 +197,7 @@ class RemoteRenewalTest {
         server.installCertificate(server.issueServer("mended"));
         awaitServerCertificate("mended", server, operator);
         assertEquals(Optional.empty(), server.listener.error());
-        assertEquals(1, countLogLines("not a readable PEM certificate"), log.lines()::toString);
+        assertEquals(1, countLogLines("invalid PEM certificate"), log.lines()::toString);
     }
 
     @Test
