@@ -3,21 +3,19 @@
 set -euo pipefail
 here=$(dirname "$0")
 # shellcheck source=packaging/setup.sh
-. "$here/setup.sh"
+. "$here/../setup.sh"
 
 usage() {
     cat <<'END'
 usage: bash packaging/bench.sh
 
-Builds the packages, and runs these benchmarks one after the other, with their default options. Each has its own --help.
-  inspect-bench.sh     how fast a million keys are listed through the agent, compared with etcdctl, and how much
-                       memory the agent needs for that
-  control-bench.sh     how fast the agent reports health over the Unix socket and over TLS, compared with etcdctl
-As root on Debian, it also runs these on three hosts with a real systemd:
-  hosts/pace.sh        how long a rollout takes and how long its writers wait, compared with a loop of systemctl and
-                       etcdctl; and how long a recovery takes
-  hosts/footprint.sh   what the package costs a host: memory, processor time, time to READY, sizes
-Slow results never make it fail; lost writes do.
+Builds the packages and runs these benchmarks with their default options. Each has its own --help.
+  inspect.sh     time and memory to list a million keys through the agent, compared with etcdctl
+  control.sh     health request latency over the Unix socket and over TLS, compared with etcdctl
+As root on Debian, also runs these on three hosts with a real systemd:
+  rollout.sh     rollout duration and write stalls, compared with a loop of systemctl and etcdctl; recovery duration
+  footprint.sh   memory, CPU, time to READY, and package size
+A missed target does not fail a benchmark. Lost writes do.
 END
 }
 
@@ -28,11 +26,11 @@ case ${1:-} in
 esac
 require mvn
 build -Ppackages package
-bash "$here/inspect-bench.sh"
-bash "$here/control-bench.sh"
+bash "$here/inspect.sh"
+bash "$here/control.sh"
 if hosts_can_be_made; then
-    bash "$here/hosts/pace.sh"
-    bash "$here/hosts/footprint.sh"
+    bash "$here/rollout.sh"
+    bash "$here/footprint.sh"
 else
-    say "not measured: what needs root on Debian"
+    say "skipping the host benchmarks, which require root on Debian"
 fi

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Measures how fast an agent answers the most frequent requests of controllers and operators. See --help.
+# Measures the latency and throughput of health requests. See --help.
 set -euo pipefail
 # shellcheck source=packaging/setup.sh
 . "$(dirname "$0")/setup.sh"
@@ -10,20 +10,18 @@ usage() {
     cat <<'END'
 usage: bash packaging/control-bench.sh [--etcd DIR] [--requests N] [--rounds N]
 
-Starts three etcd members with TLS and one agent, with the program that 'mvn -Ppackages package' left in
-packaging/target, and measures:
-  - GET /v1/health, 1000 times (--requests) on one connection, over the Unix socket and over mutual TLS:
-    the median and the 99th percentile;
-  - the same with eight clients at once, while the agent has one processor: requests per second;
-  - a fresh health check, with curl at the socket (GET /v1/health?fresh=true) and with etcd-agentctl health,
-    compared with etcdctl endpoint health --cluster: medians of 21 rounds (--rounds), in which they take turns.
-    The API should take at most half of etcdctl's time.
-Slow results never make it fail; an answer that does not say that the cluster is healthy does.
+Starts three etcd members with TLS and one agent, using the binary built by 'mvn -Ppackages package', and measures:
+  - p50 and p99 of 1000 (--requests) GET /v1/health on one connection, over the Unix socket and over mutual TLS;
+  - requests per second with eight concurrent clients, with the agent pinned to one CPU;
+  - a fresh health check with curl (GET /v1/health?fresh=true) and with etcd-agentctl health, compared with
+    etcdctl endpoint health --cluster, as medians of 21 interleaved rounds (--rounds). The target for the API is half
+    of etcdctl's time.
+A missed target does not fail the benchmark. An unhealthy response does.
 END
 }
 
-# ask_often HOW URL: writes settings with which curl sends all requests on one connection, and prints the status and the
-# time of each answer.
+# write_curl_config TRANSPORT URL: makes curl send all requests on one connection and print the status and latency of
+# each response.
 ask_often() {
     local number
     for ((number = 0; number < requests; number++)); do
@@ -34,21 +32,21 @@ ask_often() {
     done >"$work/curl.conf"
 }
 
-# answered FILE: fails unless every request was answered with status 200.
-answered() { [ "$(grep -c '^200 ' "$1")" = "$requests" ] || die "$1: answers are missing"; }
+# check_responses FILE: fails unless every request returned status 200.
+check_responses() { [ "$(grep -c '^200 ' "$1")" = "$requests" ] || die "$1: missing responses"; }
 
-# one_connection NAME HOW URL: writes the seconds that each answer took, on one connection, to the file of that name.
+# run_single_client NAME TRANSPORT URL: writes the latency of each request in seconds to NAME.seconds.
 one_connection() {
     ask_often "$2" "$3"
     curl -sS -K "$work/curl.conf" >"$work/$1.out"
-    answered "$work/$1.out"
+    check_responses "$work/$1.out"
     cut -d ' ' -f 2 "$work/$1.out" >"$work/$1.seconds"
 }
 
 # percentile NAME PERCENT: in milliseconds.
 percentile() { sort -n "$work/$1.seconds" | awk -v p="$2" '{ all[NR] = $1 } END { i = int(NR * p / 100 + 0.999); printf "%.2f", 1000 * all[i < 1 ? 1 : i] }'; }
 
-# eight_clients NAME HOW URL: prints the requests per second.
+# eight_clients NAME TRANSPORT URL: prints the requests per second.
 eight_clients() {
     local begun client jobs=()
     ask_often "$2" "$3"
@@ -58,11 +56,11 @@ eight_clients() {
         jobs+=($!)
     done
     wait "${jobs[@]}"
-    for client in 1 2 3 4 5 6 7 8; do answered "$work/$1-$client.out"; done
+    for client in 1 2 3 4 5 6 7 8; do check_responses "$work/$1-$client.out"; done
     awk -v n=$((8 * requests)) -v t=$(($(now) - begun)) 'BEGIN { printf "%.0f", n / (t / 1e9) }'
 }
 
-# measure NAME COMMAND…: appends the seconds that the command took to the file of that name.
+# measure NAME COMMAND…: appends the command's duration to NAME.seconds.
 measure() {
     local name=$1 begun
     shift
@@ -77,12 +75,12 @@ api_health() { by_socket 'http://localhost/v1/health?fresh=true'; }
 
 row() { printf '  %-46s p50 %6s ms   p99 %6s ms\n' "$2" "$(percentile "$1" 50)" "$(percentile "$1" 99)"; }
 
-# beside NAME WORDS AIM
-beside() {
+# comparison_row NAME LABEL [TARGET]
+comparison_row() {
     printf '  %-46s %6s ms' "$2" "$(percentile "$1" 50)"
-    awk -v own="$(percentile "$1" 50)" -v other="$(percentile etcdctl 50)" -v aim="${3:-}" 'BEGIN {
-        printf "   %.2f x etcdctl", own / other
-        if (aim != "") printf ": %s", (own / other <= aim ? "aim met (" aim ")" : "AIM MISSED (" aim ")")
+    awk -v value="$(percentile "$1" 50)" -v baseline="$(percentile etcdctl 50)" -v target="${3:-}" 'BEGIN {
+        printf "   %.2f x etcdctl", value / baseline
+        if (target != "") printf ": %s", (value / baseline <= target ? "target met (" target ")" : "TARGET MISSED (" target ")")
         print "" }'
 }
 
@@ -96,20 +94,20 @@ control_bench() {
     row socket 'Unix socket'
     row tls 'mutual TLS'
     processors=$(taskset -acp 0 "$agent" | sed -n '1s/.*: //p')
-    echo "eight clients at once, the agent on one processor:"
-    printf '  %-46s %6s requests a second\n' 'Unix socket' "$(eight_clients many-socket by_socket http://localhost/v1/health)"
-    printf '  %-46s %6s requests a second\n' 'mutual TLS' "$(eight_clients many-tls by_tls "https://127.0.0.1:$port/v1/health")"
+    echo "eight concurrent clients, agent pinned to one CPU:"
+    printf '  %-46s %6s requests per second\n' 'Unix socket' "$(eight_clients many-socket by_socket http://localhost/v1/health)"
+    printf '  %-46s %6s requests per second\n' 'mutual TLS' "$(eight_clients many-tls by_tls "https://127.0.0.1:$port/v1/health")"
     taskset -acp "$processors" "$agent" >/dev/null
     for ((round = 0; round < rounds; round++)); do
         measure etcdctl etcdctl_health
         measure api api_health
         measure ctl ctl_health
     done
-    echo "a fresh look at three members, median of $rounds:"
+    echo "fresh health check of three members, median of $rounds:"
     printf '  %-46s %6s ms\n' 'etcdctl endpoint health --cluster' "$(percentile etcdctl 50)"
-    beside api 'curl /v1/health?fresh=true' 0.5
-    beside ctl 'etcd-agentctl health'
-    printf '  the agent then has %.1f MiB of memory\n' "$(awk '$1 == "VmRSS:" { print $2 / 1024 }' "/proc/$agent/status")"
+    comparison_row api 'curl /v1/health?fresh=true' 0.5
+    comparison_row ctl 'etcd-agentctl health'
+    printf '  agent RSS: %.1f MiB\n' "$(awk '$1 == "VmRSS:" { print $2 / 1024 }' "/proc/$agent/status")"
 }
 
 main() {
@@ -125,7 +123,7 @@ main() {
     done
     require flock curl openssl
     [ -n "$etcd" ] || etcd=$(any_etcd)
-    stage
+    setup_fixture
     control_bench
 }
 

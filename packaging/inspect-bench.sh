@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Measures how fast an agent lists the data in etcd, and how much memory that takes. See --help.
+# Measures the time and memory that the agent needs to list keys. See --help.
 set -euo pipefail
 # shellcheck source=packaging/setup.sh
 . "$(dirname "$0")/setup.sh"
@@ -10,19 +10,19 @@ usage() {
     cat <<'END'
 usage: bash packaging/inspect-bench.sh [--etcd DIR] [--keys N] [--file-keys N] [--rounds N]
 
-Writes a million keys (--keys) with values of 100 bytes to one member, and measures how long etcdctl takes to list
-them, with and without values, compared with etcd-agentctl and with curl at the agent's socket; by how much the
-agent's memory grows meanwhile; and how long etcd-agentctl tables takes. The results are medians of three rounds
-(--rounds). The agent should be at least as fast as etcdctl, and grow by no more than 8 MiB. It is the program that
-'mvn -Ppackages package' left in packaging/target.
-Then the member gets 800,000 more keys (--file-keys; 0 skips this part) with values of 1000 bytes, which makes its
-file a gigabyte, and is stopped. This part compares etcd-agentctl db tables with reading the file once, both with the
-file in memory. It should take at most twice as long.
-Slow results never make it fail; a missing key does.
+Writes a million keys (--keys) with 100-byte values to one member. Measures listing them, with and without values,
+using etcdctl, etcd-agentctl and curl on the agent's socket; the agent's memory growth; and etcd-agentctl tables.
+Results are medians of three rounds (--rounds). Targets: at least as fast as etcdctl, and at most 8 MiB of growth.
+Uses the binary built by 'mvn -Ppackages package'.
+
+Then adds 800,000 keys (--file-keys; 0 skips this part) with 1000-byte values, for a database of about 1 GB, stops the
+member, and compares etcd-agentctl db tables with reading the cached file once. Target: at most twice as long.
+
+A missed target does not fail the benchmark. A missing key does.
 END
 }
 
-# load_keys PREFIX COUNT BYTES: writes that many keys, such as /inspect/000000000, with values of that length.
+# load_keys PREFIX COUNT BYTES: writes COUNT keys, such as /inspect/000000000, with values of BYTES bytes.
 load_keys() {
     python3 - "$1" "$2" "$3" $((port + 2)) "$work" <<'END'
 import base64, http.client, json, ssl, sys
@@ -31,16 +31,16 @@ prefix, count, size, port, pki = sys.argv[1], int(sys.argv[2]), int(sys.argv[3])
 tls = ssl.create_default_context(cafile=pki + "/ca.pem")
 tls.load_cert_chain(pki + "/controller.pem", pki + "/controller-key.pem")
 etcd = http.client.HTTPSConnection("127.0.0.1", port, context=tls)
-text = lambda plain: base64.b64encode(plain.encode()).decode()
-value = text("v" * size)
+encode = lambda plain: base64.b64encode(plain.encode()).decode()
+value = encode("v" * size)
 for start in range(0, count, 100):
     keys = range(start, min(start + 100, count))
-    puts = [{"requestPut": {"key": text("%s%09d" % (prefix, key)), "value": value}} for key in keys]
+    puts = [{"requestPut": {"key": encode("%s%09d" % (prefix, key)), "value": value}} for key in keys]
     etcd.request("POST", "/v3/kv/txn", json.dumps({"success": puts}))
-    answer = etcd.getresponse()
-    said = answer.read()
-    if answer.status != 200:
-        sys.exit("etcd does not take the keys: %s" % said)
+    response = etcd.getresponse()
+    body = response.read()
+    if response.status != 200:
+        sys.exit("etcd rejected the write: %s" % body)
 END
 }
 
@@ -50,15 +50,15 @@ agents_curl() { ask_socket "/v1/keys?prefix=%2Finspect%2F$1"; }
 
 kib() { awk -v field="$1:" '$1 == field { print $2 }' "/proc/$agent/status"; }
 
-# The peak that the kernel records would be that of the agent's start.
+# Samples the RSS, because the kernel's high-water mark would reflect the agent's startup.
 watch_memory() {
     while kib VmRSS >>"$work/rss.kib"; do
         sleep 0.05
     done
 }
 
-# measure NAME COMMAND…: appends the milliseconds that the command took to the file of that name, and prints how many
-# lines of its output match $expected.
+# measure NAME COMMAND…: appends the command's duration to NAME.ms, and prints the number of output lines that match
+# $expected.
 measure() {
     local name=$1 begun
     shift
@@ -70,15 +70,15 @@ measure() {
 
 median() { sort -n "$work/$1.ms" | awk '{ all[NR] = $1 } END { printf "%.2f", all[int((NR + 1) / 2)] / 1000 }'; }
 
-# row NAME WORDS REFERENCE
+# row NAME LABEL [BASELINE]
 row() {
     printf '  %-42s %7s s' "$2" "$(median "$1")"
-    [ -z "${3:-}" ] || awk -v own="$(median "$1")" -v other="$(median "$3")" \
-        'BEGIN { printf "   %.2f x the speed of etcdctl: %s", other / own, (other / own >= 1 ? "aim met" : "AIM MISSED") }'
+    [ -z "${3:-}" ] || awk -v value="$(median "$1")" -v baseline="$(median "$3")" \
+        'BEGIN { printf "   %.2f x the speed of etcdctl: %s", baseline / value, (baseline / value >= 1 ? "target met" : "TARGET MISSED") }'
     echo
 }
 
-complete() { [ "$1" = "$keys" ] || die "$2 listed $1 of $keys keys"; }
+check_count() { [ "$1" = "$keys" ] || die "$2 listed $1 of $keys keys"; }
 
 inspect_bench() {
     local round before watcher
@@ -88,24 +88,24 @@ inspect_bench() {
     start_agent
     for ((round = 0; round < rounds; round++)); do
         expected='^/inspect/'
-        complete "$(measure etcdctl-keys list_by_etcdctl --keys-only)" 'etcdctl get --keys-only'
-        complete "$(measure etcdctl-values list_by_etcdctl)" 'etcdctl get'
+        check_count "$(measure etcdctl-keys list_by_etcdctl --keys-only)" 'etcdctl get --keys-only'
+        check_count "$(measure etcdctl-values list_by_etcdctl)" 'etcdctl get'
         before=$(kib VmRSS)
         watch_memory &
         watcher=$!
         pids+=("$watcher")
         expected='/inspect/'
-        complete "$(measure ctl-keys ctl keys /inspect/)" 'etcd-agentctl keys'
-        complete "$(measure ctl-keys-only ctl keys --keys-only /inspect/)" 'etcd-agentctl keys --keys-only'
+        check_count "$(measure ctl-keys ctl keys /inspect/)" 'etcd-agentctl keys'
+        check_count "$(measure ctl-keys-only ctl keys --keys-only /inspect/)" 'etcd-agentctl keys --keys-only'
         expected='"key":'
-        complete "$(measure curl-keys agents_curl '')" 'curl'
-        complete "$(measure curl-keys-only agents_curl '&keysOnly=true')" 'curl with keysOnly'
-        complete "$(measure curl-values agents_curl '&valueBytes=1000')" 'curl with values'
+        check_count "$(measure curl-keys agents_curl '')" 'curl'
+        check_count "$(measure curl-keys-only agents_curl '&keysOnly=true')" 'curl with keysOnly'
+        check_count "$(measure curl-values agents_curl '&valueBytes=1000')" 'curl with values'
         kill "$watcher"
-        echo $(($(sort -n "$work/rss.kib" | tail -n 1) - before)) >>"$work/grown.kib"
+        echo $(($(sort -n "$work/rss.kib" | tail -n 1) - before)) >>"$work/growth.kib"
         rm "$work/rss.kib"
         expected='/inspect/'
-        [ "$(measure tables ctl tables)" -ge 1 ] || die "etcd-agentctl tables does not know the keys"
+        [ "$(measure tables ctl tables)" -ge 1 ] || die "etcd-agentctl tables did not list the keys"
     done
     echo "listing $keys keys with values of 100 bytes, etcd $(etcd_version "$etcd"), median of $rounds:"
     row etcdctl-keys 'etcdctl get --prefix --keys-only'
@@ -116,27 +116,27 @@ inspect_bench() {
     row curl-keys-only 'curl /v1/keys?keysOnly=true' etcdctl-keys
     row curl-values 'curl /v1/keys?valueBytes=1000' etcdctl-values
     row tables 'etcd-agentctl tables'
-    sort -n "$work/grown.kib" | awk -v base="$before" '{ most = $1 } END {
-        printf "  the agent grew by %.1f MiB at most, from %.1f MiB: %s\n", most / 1024, base / 1024,
-            (most <= 8192 ? "aim met (8 MiB)" : "AIM MISSED (8 MiB)") }'
+    sort -n "$work/growth.kib" | awk -v base="$before" '{ max = $1 } END {
+        printf "  maximum RSS growth: %.1f MiB, from %.1f MiB: %s\n", max / 1024, base / 1024,
+            (max <= 8192 ? "target met (8 MiB)" : "TARGET MISSED (8 MiB)") }'
 }
 
 file_bench() {
     local round file=$work/m1/member/snap/db
-    say "Writing $file_keys keys more"
+    say "Writing $file_keys more keys"
     load_keys /payload/ "$file_keys" 1000
     kill "${pids[0]}"
     wait "${pids[0]}" || true
     expected='/payload/'
     for ((round = 0; round < rounds; round++)); do
         measure file-cat dd if="$file" of=/dev/null bs=1M status=none >/dev/null
-        [ "$(measure file-tables "$ctl_program" db tables --file "$file")" -ge 1 ] || die "etcd-agentctl db tables does not know the keys"
+        [ "$(measure file-tables "$ctl_program" db tables --file "$file")" -ge 1 ] || die "etcd-agentctl db tables did not list the keys"
     done
-    echo "the file of that member, $(($(stat -c %s "$file") / 1048576)) MiB, median of $rounds:"
-    row file-cat 'reading it once (dd bs=1M)'
+    echo "database file, $(($(stat -c %s "$file") / 1048576)) MiB, median of $rounds:"
+    row file-cat 'sequential read (dd bs=1M)'
     row file-tables 'etcd-agentctl db tables'
-    awk -v own="$(median file-tables)" -v other="$(median file-cat)" 'BEGIN {
-        printf "  %.1f x the time of reading it: %s\n", own / other, (own / other <= 2 ? "aim met (2)" : "AIM MISSED (2)") }'
+    awk -v value="$(median file-tables)" -v baseline="$(median file-cat)" 'BEGIN {
+        printf "  %.1f x the sequential read: %s\n", value / baseline, (value / baseline <= 2 ? "target met (2)" : "TARGET MISSED (2)") }'
 }
 
 main() {
@@ -153,7 +153,7 @@ main() {
     done
     require flock curl openssl python3
     [ -n "$etcd" ] || etcd=$(any_etcd)
-    stage
+    setup_fixture
     inspect_bench
     [ "$file_keys" = 0 ] || file_bench
 }

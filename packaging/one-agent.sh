@@ -1,16 +1,14 @@
 # shellcheck shell=bash
-# Starts etcd members with TLS and one agent for the benchmarks. The agent listens on its socket and on the network.
-# Sourced after setup.sh; $etcd is the directory with etcd's programs. Everything is on loopback, on the ports from
-# $port on.
-# shellcheck disable=SC2034,SC2154 # set by setup.sh, or set or used by the program that sources this
+# Benchmark fixture: etcd members with TLS, and one agent that listens on its socket and over TLS. Sourced after
+# setup.sh; $etcd is the directory of the etcd binaries. Uses loopback ports starting at $port.
+# shellcheck disable=SC2034,SC2154 # variables are shared with setup.sh and the benchmarks
 
-# Finds the program of the packages, and creates the directory $work. When the program ends, the processes in $pids are
-# ended, and the directory is deleted.
-stage() {
+# Locates the native binary and creates $work. On exit, kills the processes in $pids and deletes the directory.
+setup_fixture() {
     local tree=$root/packaging/target/packages/tree/usr
     agent_program=$tree/sbin/etcd-agent
     ctl_program=$tree/bin/etcd-agentctl
-    [ -x "$agent_program" ] || die "no package in packaging/target; make it: mvn -DskipTests -Ppackages package"
+    [ -x "$agent_program" ] || die "no package in packaging/target; build it with: mvn -DskipTests -Ppackages package"
     pids=()
     work=$(mktemp -d)
     trap end_all EXIT
@@ -28,7 +26,7 @@ end_all() {
     rm -rf "$work"
 }
 
-# Python 3.13 and newer trust no CA without keyUsage, and no certificate that does not name its issuer's key.
+# Python 3.13 and later reject a CA without keyUsage and certificates without an authority key identifier.
 make_certificates() {
     openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -days 2 -subj /CN=bench-ca \
         -addext keyUsage=critical,keyCertSign -keyout "$work/ca-key.pem" -out "$work/ca.pem" 2>/dev/null
@@ -46,7 +44,7 @@ sign() {
 client() { printf 'https://127.0.0.1:%s' $((port + 2 * $1)); }
 peer() { printf 'https://127.0.0.1:%s' $((port + 2 * $1 + 1)); }
 
-# start_members COUNT [OPTION…]: starts that many members, with these options of etcd.
+# start_members COUNT [OPTION…]: starts the members with additional etcd options.
 start_members() {
     local number count=$1 initial=''
     shift
@@ -60,7 +58,7 @@ start_members() {
             --peer-key-file="$work/server-key.pem" "$@" >"$work/m$number.log" 2>&1 &
         pids+=($!)
     done
-    await 60 etcdctl_health >/dev/null 2>&1 || die "etcd does not start: $work/m1.log"
+    await 60 etcdctl_health >/dev/null 2>&1 || die "etcd failed to start: $work/m1.log"
 }
 
 etcdctl() {
@@ -92,8 +90,8 @@ start_agent() {
         MALLOC_ARENA_MAX=1 "$agent_program" >"$work/agent.log" 2>&1 &
     agent=$!
     pids+=("$agent")
-    await 60 says_healthy ask_socket /v1/health || die "the agent does not answer: $work/agent.log"
-    await 60 says_healthy ask_tls /v1/health || die "the agent does not answer over TLS: $work/agent.log"
+    await 60 says_healthy ask_socket /v1/health || die "the agent is not responding: $work/agent.log"
+    await 60 says_healthy ask_tls /v1/health || die "the agent is not responding over TLS: $work/agent.log"
 }
 
 by_socket() { curl -fsS --unix-socket "$socket" "$@"; }

@@ -11,7 +11,7 @@
   </parent>
   <artifactId>etcd-agent-packaging</artifactId>
   <name>etcd-agent: packaging</name>
-  <description>What is installed, and what shows that it works.</description>
+  <description>The .deb and .rpm packages, the quickstart, host tests and benchmarks.</description>
 
   <dependencies>
     <dependency>
@@ -22,7 +22,7 @@
       <groupId>io.etcdagent</groupId>
       <artifactId>etcd-agent-ctl</artifactId>
     </dependency>
-    <!-- "provided", so that it never reaches the image. All that it needs the daemon has too. -->
+    <!-- "provided" keeps it out of the image. The daemon already has all of its dependencies. -->
     <dependency>
       <groupId>io.etcdagent</groupId>
       <artifactId>etcd-agent-testkit</artifactId>
@@ -66,7 +66,7 @@
         <artifactId>maven-dependency-plugin</artifactId>
         <executions>
           <execution>
-            <id>libraries-of-the-quickstart-only</id>
+            <id>quickstart-libraries</id>
             <phase>package</phase>
             <goals>
               <goal>copy-dependencies</goal>
@@ -100,9 +100,9 @@
            native/README.md. -->
       <id>packages</id>
       <properties>
-        <!-- Of .deb and .rpm. Both sort what follows a tilde before the release itself. -->
+        <!-- In both .deb and .rpm versions, a tilde sorts before the release. -->
         <packages.version>0.1.0~SNAPSHOT</packages.version>
-        <!-- The tests install an uncompressed .deb, and no .rpm: both take longer to pack than to make. -->
+        <!-- The tests override these to save time: they use an uncompressed .deb and no .rpm. -->
         <packages.compression>xz</packages.compression>
         <packages.rpm.skip>false</packages.rpm.skip>
         <packages.work>${project.build.directory}/packages</packages.work>
@@ -187,7 +187,7 @@
 and the cluster are, and takes the member down only when the cluster can spare it: one node at a time, under a
 lock and a record kept in etcd itself. Installing, upgrading or removing this package never stops etcd.</description>
                   <requires>
-                    <!-- What the program is linked against; for the .deb tree.sh finds it out. -->
+                    <!-- The binary's link dependencies. For the .deb, tree.sh derives them. -->
                     <require>libc.so.6(GLIBC_2.34)(64bit)</require>
                     <require>zlib</require>
                     <require>systemd</require>
@@ -196,7 +196,7 @@ lock and a record kept in etcd itself. Installing, upgrading or removing this pa
                     <recommend>polkit</recommend>
                   </recommends>
                   <defaultRuleset>modes</defaultRuleset>
-                  <!-- The modes that tree.sh gives them. -->
+                  <!-- The same file modes as in tree.sh. -->
                   <rulesets>
                     <ruleset>
                       <id>modes</id>
@@ -269,7 +269,7 @@ lock and a record kept in etcd itself. Installing, upgrading or removing this pa
                         <from>${packages.work}/tree/usr/share/etcd-agent</from>
                       </collect>
                     </entry>
-                    <!-- The rest is in directories of the system. -->
+                    <!-- The remaining files are in directories that other packages own. -->
                     <entry>
                       <name>/</name>
                       <collect>

@@ -9,17 +9,16 @@ usage() {
 usage: bash packaging/quickstart.sh [--members N] [--keep] [--etcd DIR]
        bash packaging/quickstart.sh --stop DIR
 
-Installs missing tools, and starts N real etcd members (3 by default, 9 at most), each with an agent and a loopback
-address of its own. While it keeps writing, the agents restart every member, one by one. Then it reads back every
-acknowledged write. The exit status is 0 only if every member was restarted, never two were down at once, and nothing
-was lost.
+Installs missing tools and starts N real etcd members (3 by default), each with its own agent and loopback address.
+Runs a rolling restart under write load, then reads back every acknowledged write. Exits with 0 only if every member was
+restarted, no two members were down at once, and no write was lost.
 
   --members N   number of members, from 3 to 9
   --keep        keep the cluster running, and print how to use it
-  --etcd DIR    directory with the programs etcd and etcdctl, 3.4 or 3.5
+  --etcd DIR    directory with etcd and etcdctl, version 3.4 or 3.5
   --stop DIR    stop the cluster that --keep left in DIR
 
-Without --keep it leaves nothing behind, not even after Ctrl-C.
+Without --keep all processes and files are removed on exit, even after Ctrl-C.
 END
 }
 
@@ -42,25 +41,25 @@ main() {
     start "$members" $keep
 }
 
-# The whole directory is deleted, so it must be one that this script has created.
+# The directory is deleted recursively, so verify that this script created it.
 stop() {
     local directory
     directory=$(readlink -e -- "$1") || true
     [[ $directory = */etcd-agent-?????? && -f $directory/kept ]] ||
-        die "'$1' is not the directory of a cluster that --keep left"
+        die "'$1' is not the directory of a cluster started with --keep"
     end_cluster "$directory"
     echo "stopped, and removed $directory"
 }
 
-# start MEMBERS [keep]: runs everything in a directory of its own. When this shell ends, for whatever reason, all
-# processes are ended and the directory is deleted, unless it contains a file named "kept".
+# start MEMBERS [keep]: runs the cluster in a temporary directory. When this shell exits for any reason, kills all
+# processes and deletes the directory, unless it contains a file named "kept".
 start() {
     local target=$root/packaging/target
     work=$(mktemp -d "${TMPDIR:-/tmp}/etcd-agent-XXXXXX")
     work=$(cd "$work" && pwd -P)
     trap '[ -e "$work/kept" ] || end_cluster "$work"' EXIT
-    # The path of a Unix socket can have 107 characters, and the part below this directory takes 50.
-    [ ${#work} -lt 57 ] || die "$work is too long a path for Unix sockets: set TMPDIR to a shorter one"
+    # A Unix socket path is limited to 107 characters, and the part below this directory takes 50.
+    [ ${#work} -lt 57 ] || die "$work is too long for Unix socket paths: set TMPDIR to a shorter directory"
     cd "$work" || exit
     # shellcheck disable=SC2046 # options are words
     TMPDIR=$work ETCD_AGENT_TEST_ETCD_BIN=$etcd "$JAVA_HOME/bin/java" $(java_options) -XX:+UseSerialGC -Xmx512m \
@@ -69,19 +68,18 @@ start() {
         "$target/image" "$@"
 }
 
-# grep fails if a process ends while it reads its environment.
+# grep fails if a process exits while its environment is being read.
 processes_of() { { grep -lszF -e "TMPDIR=$1" -e "ETCD_DATA_DIR=$1/" /proc/[0-9]*/environ || true; } | cut -d / -f 3; }
 
-# end_cluster DIRECTORY: kills all processes that were started there, which have it in one of the two variables above,
-# and deletes the directory.
+# destroy_cluster DIRECTORY: kills all processes that have the directory in one of the variables above, and deletes it.
 end_cluster() {
-    local left
+    local pids
     : "${1:?}"
     trap '' INT TERM HUP
     cd /
-    while left=$(processes_of "$1") && [ -n "$left" ]; do
+    while pids=$(processes_of "$1") && [ -n "$pids" ]; do
         # shellcheck disable=SC2086 # process ids are words
-        kill -KILL $left 2>/dev/null || true
+        kill -KILL $pids 2>/dev/null || true
         sleep 0.05
     done
     rm -rf "$1"

@@ -1,12 +1,10 @@
 # shellcheck shell=bash
-# Runs the quickstart as a user would. Sourced by test.sh, after setup.sh. Each scenario prints what is wrong, if
-# anything, and returns a status.
+# Quickstart tests. Sourced by test.sh, after setup.sh. Each test prints its failures and returns a status.
 # shellcheck disable=SC2154
 
 last_line='^rolling restart: 3/3 members restarted, [1-9][0-9]* acknowledged writes, 0 lost, longest write stall [0-9]+ ms$'
 
-# in_own_directory COMMAND…: runs the command with a new directory as its first argument. It must create files only
-# there, and leave none behind.
+# with_temp_directory COMMAND…: runs the command with a new temporary directory as its first argument.
 in_own_directory() {
     local directory status
     directory=$(mktemp -d /tmp/check.XXXXXX) || return 1
@@ -17,8 +15,8 @@ in_own_directory() {
     return "$status"
 }
 
-# quickstart DIRECTORY OPTION…: runs the quickstart with all its files in DIRECTORY/tmp. Tests that run in the
-# background ignore Ctrl-C, and so would the processes that they start. So this turns Ctrl-C on again.
+# quickstart DIRECTORY OPTION…: runs the quickstart with TMPDIR set to DIRECTORY/tmp. Background jobs ignore SIGINT and
+# their children inherit that, so this restores the default handler.
 quickstart() {
     local directory=$1
     shift
@@ -26,12 +24,12 @@ quickstart() {
     TMPDIR=$directory/tmp env --default-signal=INT bash "$root/packaging/quickstart.sh" "$@"
 }
 
-# kept DIRECTORY ETCD: the quickstart restarts all members, and leaves a cluster that answers and that --stop ends.
-kept() {
+# test_keep DIRECTORY ETCD: --keep restarts all members and leaves a working cluster, which --stop removes.
+test_keep() {
     local directory=$1 etcd=$2 cluster status=0
     quickstart "$directory" --etcd "$etcd" --keep >"$directory/out" 2>&1 || status=1
     cat "$directory/out" >&2
-    grep -qE "$last_line" "$directory/out" || { say "its result is not there"; status=1; }
+    grep -qE "$last_line" "$directory/out" || { say "the summary line is missing"; status=1; }
     cluster=$(sed -n 's/.*quickstart.sh --stop //p' "$directory/out")
     [ -n "$cluster" ] || return 1
     kept_cluster_answers "$directory/out" || status=1
@@ -39,51 +37,50 @@ kept() {
     nothing_left "$directory" && return "$status"
 }
 
-# kept_cluster_answers FILE: runs the commands that the quickstart has printed there: one for each agent, one with curl
-# and one with etcdctl.
+# run_printed_commands FILE: runs the commands that the quickstart printed: one per agent, one curl and one etcdctl.
 kept_cluster_answers() {
     local command commands
     mapfile -t commands < <(grep -E '^  (/.*etcd-agentctl|curl|ETCDCTL_API=3) ' "$1")
-    [ "${#commands[@]}" = 5 ] || { say "it does not say how to talk to the cluster"; return 1; }
+    [ "${#commands[@]}" = 5 ] || { say "the usage commands are missing"; return 1; }
     for command in "${commands[@]}"; do bash -c "$command" >&2 || return 1; done
 }
 
-# Job control gives the quickstart a process group of its own, as a terminal does.
-interrupted() {
-    local directory=$1 etcd=$2 job reached=0 status
+# Job control gives the quickstart its own process group, as a terminal would.
+test_interrupt() {
+    local directory=$1 etcd=$2 job failed=0 status
     set -m
     quickstart "$directory" --etcd "$etcd" >"$directory/out" 2>&1 &
     job=$!
     set +m
-    # Wait for the output of etcd-agentctl, because before its start it is not in the group yet.
+    # Wait for output from etcd-agentctl, so that it is already in the process group.
     if ! await 180 grep -q '^rolling restart .* is running' "$directory/out"; then
         cat "$directory/out" >&2
-        reached=1
+        failed=1
     fi
     kill -INT -- "-$job"
     wait "$job"
     status=$?
-    [ "$status" != 0 ] || { say "it was not interrupted, or said that all was well"; reached=1; }
-    nothing_left "$directory" && [ "$reached" = 0 ]
+    [ "$status" != 0 ] || { say "the interrupted quickstart exited with 0"; failed=1; }
+    nothing_left "$directory" && [ "$failed" = 0 ]
 }
 
-# Two quickstarts with different versions of etcd do not disturb each other.
+# Two concurrent quickstarts with different etcd versions do not interfere.
 two_at_once() {
-    local other status=0
-    in_own_directory kept "$(etcd_directory 3.4)" &
-    other=$!
-    in_own_directory kept "$(etcd_directory 3.5)" || status=1
-    wait "$other" || status=1
+    local pid status=0
+    in_own_directory test_keep "$(etcd_directory 3.4)" &
+    pid=$!
+    in_own_directory test_keep "$(etcd_directory 3.5)" || status=1
+    wait "$pid" || status=1
     return "$status"
 }
 
-# nothing_left DIRECTORY: fails if a file or a process is left. All processes of the quickstart have the directory in
-# their environment.
+# assert_clean DIRECTORY: fails if a file or process remains. All quickstart processes have the directory in their
+# environment.
 nothing_left() {
-    # Processes may need a moment to end.
+    # Processes may take a moment to exit.
     if ! await 30 no_process_of "$1/tmp"; then
         grep -alsF "$1/tmp" /proc/[0-9]*/environ >&2
-        say "left behind: these processes"
+        say "the processes listed above are still running"
         return 1
     fi
     if [ -n "$(ls -A "$1/tmp")" ]; then

@@ -1,8 +1,7 @@
 # shellcheck shell=bash
-# Finds the tools that the scripts here need, and as root on Debian and Ubuntu installs missing ones. The scripts source
-# this file. It never installs etcd, because the package would start a service and enable it for the next boot. If the
-# machine does not have the wanted version of etcd, the packages are downloaded and unpacked into a cache directory,
-# which needs no root.
+# Shared by all scripts. Locates the required tools, and installs missing ones when run as root on Debian or Ubuntu.
+# etcd is never installed, because its package starts and enables a service; its packages are unpacked into a cache
+# directory instead, which does not require root.
 
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/etcd-agent
@@ -10,7 +9,7 @@ cache=${XDG_CACHE_HOME:-$HOME/.cache}/etcd-agent
 declare -A package_of=(
     [mvn]=maven [openssl]=openssl [curl]=curl [ps]=procps [flock]=util-linux [setsid]=util-linux
     [cc]="gcc libc6-dev" [ip]=iproute2 [debootstrap]=debootstrap [systemd-nspawn]=systemd-container
-    [python3]=python3 [unzip]=unzip [strip]=binutils [jdk-25]=openjdk-25-jdk-headless
+    [python3]=python3 [shellcheck]=shellcheck [unzip]=unzip [strip]=binutils [jdk-25]=openjdk-25-jdk-headless
 )
 
 say() { printf '%s\n' "$*" >&2; }
@@ -20,7 +19,7 @@ die() {
     exit 1
 }
 
-# await SECONDS COMMAND…: repeats the command until it succeeds; fails when the time is over.
+# await SECONDS COMMAND…: retries the command until it succeeds or the timeout expires.
 await() {
     local deadline=$((SECONDS + $1))
     shift
@@ -36,18 +35,18 @@ is_debian_like() {
     have apt-get && grep -qE '^ID(_LIKE)?=.*(debian|ubuntu)' /etc/os-release 2>/dev/null
 }
 
-# Whether test hosts can be created here.
+# Test hosts require root on Debian.
 hosts_can_be_made() { [ "$(id -u)" = 0 ] && [ "$(. /etc/os-release && printf '%s' "$ID")" = debian ]; }
 
 # --- Java ----------------------------------------------------------------------------------------
 
-# Major version of the JDK in a directory, from its file "release"; nothing if it is no JDK.
+# Prints the major version of the JDK in a directory, or nothing if it is not a JDK.
 jdk_major() {
     [ -x "$1/bin/javac" ] && [ -r "$1/release" ] || return 0
     sed -n 's/^JAVA_VERSION="\([0-9]*\).*/\1/p' "$1/release"
 }
 
-# Every JDK of 17 or newer as "MAJOR DIRECTORY", the one that the user chose first.
+# Prints "MAJOR DIRECTORY" for every JDK 17 or later, starting with the user's default.
 jdks() {
     local home javac major
     javac=$(command -v javac || true)
@@ -61,7 +60,7 @@ jdks() {
     done | awk '!seen[$0]++'
 }
 
-# Sets JAVA_HOME to the first of these JDKs.
+# Sets JAVA_HOME to the preferred JDK.
 choose_jdk() {
     local first
     first=$(jdks | head -n 1)
@@ -76,7 +75,7 @@ java_options() {
     fi
 }
 
-# --- What is missing -----------------------------------------------------------------------------
+# --- Missing tools -------------------------------------------------------------------------------
 
 missing_packages() {
     local tool
@@ -87,7 +86,7 @@ missing_packages() {
     done
 }
 
-# The package of the oldest supported JDK that apt has, because that is what users have.
+# Prints the package of the oldest supported JDK in apt, which is what most users run.
 jdk_package() {
     local version
     for version in 17 21 25; do
@@ -99,13 +98,13 @@ jdk_package() {
     printf 'openjdk-17-jdk-headless\n'
 }
 
-# require TOOL…: makes sure that there are a JDK and these tools. Installs what is missing, or says how to get it.
+# require TOOL…: ensures that a JDK and the tools are available. Installs missing ones, or prints how to install them.
 require() {
     local missing
     missing=$(missing_packages "$@" | sort -u | tr '\n' ' ')
     if [ -n "$missing" ] && is_debian_like && [ "$(id -u)" = 0 ]; then
-        say "Installing what is missing: $missing"
-        apt-get update -qq || say "apt-get update failed; trying with the lists at hand"
+        say "Installing missing packages: $missing"
+        apt-get update -qq || say "apt-get update failed; using the existing package lists"
         missing=$(missing_packages "$@" | sort -u | tr '\n' ' ')
         # shellcheck disable=SC2086 # package names are words
         DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends $missing >&2 ||
@@ -119,28 +118,28 @@ require() {
 how_to_get() {
     printf 'missing: %s\n' "$1"
     if is_debian_like; then
-        printf 'get it with: sudo apt-get install %s' "$1"
+        printf 'install with: sudo apt-get install %s' "$1"
     elif have dnf; then
-        printf 'get it with: sudo dnf install java-21-openjdk-devel maven openssl curl procps-ng util-linux python3'
+        printf 'install with: sudo dnf install java-21-openjdk-devel maven openssl curl procps-ng util-linux python3'
     else
-        printf '(names of Debian packages) get a JDK of 17 or newer, Maven 3.8.6 or newer and these tools, then run this again'
+        printf 'Install JDK 17 or later, Maven 3.8.6 or later and the equivalents of these Debian packages, then retry.'
     fi
 }
 
 # --- etcd ----------------------------------------------------------------------------------------
 
-# The version of the etcd in a directory; nothing if etcd or etcdctl is missing there.
+# Prints the version of etcd in a directory, or nothing if etcd or etcdctl is missing.
 etcd_version() {
     [ -x "$1/etcd" ] && [ -x "$1/etcdctl" ] || return 0
     "$1/etcd" --version 2>/dev/null | sed -n 's/^etcd Version: //p'
 }
 
-# etcd_directory MINOR: prints a directory with etcd and etcdctl of that version (3.4, 3.5). It is the machine's own, or
-# one in the cache, which is filled if necessary.
+# etcd_directory MINOR: prints a directory with etcd and etcdctl of that version (3.4, 3.5). Prefers the installed
+# version, and otherwise fetches it into the cache.
 etcd_directory() {
-    local minor=$1 own directory
-    own=$(dirname "$(command -v etcd || printf /usr/bin/etcd)")
-    for directory in "$own" "$cache/etcd-$minor/usr/bin"; do
+    local minor=$1 installed directory
+    installed=$(dirname "$(command -v etcd || printf /usr/bin/etcd)")
+    for directory in "$installed" "$cache/etcd-$minor/usr/bin"; do
         case $(etcd_version "$directory") in
             "$minor".*)
                 printf '%s\n' "$directory"
@@ -151,18 +150,18 @@ etcd_directory() {
     is_debian_like && alone fetch_etcd "$minor" >&2 && printf '%s\n' "$cache/etcd-$minor/usr/bin"
 }
 
-# Prints a directory with a supported etcd: the machine's own if possible, or else one in the cache.
+# Prints a directory with a supported etcd, preferring the installed one.
 any_etcd() {
-    local own
-    own=$(dirname "$(command -v etcd || printf /usr/bin/etcd)")
-    case $(etcd_version "$own") in
-        3.4.* | 3.5.*) printf '%s\n' "$own" ;;
+    local installed
+    installed=$(dirname "$(command -v etcd || printf /usr/bin/etcd)")
+    case $(etcd_version "$installed") in
+        3.4.* | 3.5.*) printf '%s\n' "$installed" ;;
         *) etcd_directory 3.5 || etcd_directory 3.4 ||
-            die "no etcd 3.4 or 3.5 on this machine, and none could be fetched: unpack a release of etcd and name its directory with --etcd" ;;
+            die "no etcd 3.4 or 3.5 is installed or could be fetched: unpack an etcd release and pass its directory with --etcd" ;;
     esac
 }
 
-# Distributions that have this version, best first.
+# Prints the distribution releases that package this etcd version, in order of preference.
 suites_with_etcd() {
     case $(. /etc/os-release && printf '%s' "$ID")-$1 in
         debian-3.3) printf 'bullseye\n' ;;
@@ -175,7 +174,7 @@ suites_with_etcd() {
 
 fetch_etcd() {
     local suite
-    # Another process may have just done it.
+    # Another process may have fetched it while this one waited for the lock.
     [ -z "$(etcd_version "$cache/etcd-$1/usr/bin")" ] || return 0
     for suite in $(suites_with_etcd "$1"); do
         say "Fetching etcd $1 from $suite"
@@ -184,21 +183,21 @@ fetch_etcd() {
     build_etcd "$1" || { say "etcd $1 could not be fetched"; return 1; }
 }
 
-# Builds a version that no distribution has from its source, if Go is installed. etcd is built as a dependency of an
-# empty module, because its own module has replacements that "go install" refuses.
+# Builds a version that no distribution packages, if Go is installed. etcd is built as a dependency of an empty module,
+# because "go install" rejects the replace directives in its go.mod.
 build_etcd() (
-    # A fixed version, because the newest is not always complete in the module proxy.
+    # Pinned, because the latest release is not always fully available from the module proxy.
     local minor=$1 version work
     case $minor in 3.6) version=v3.6.17 ;; 3.7) version=v3.7.4 ;; *) return 1 ;; esac
     have go || return 1
-    say "Building etcd $minor from its source"
+    say "Building etcd $minor from source"
     work=$(mktemp -d "$cache/fetch.XXXXXX")
     trap 'chmod -R u+w "$work"; rm -rf "$work"' EXIT
     mkdir -p "$work/module" "$work/usr/bin"
     cd "$work/module" || return 1
     export GOFLAGS=-mod=mod CGO_ENABLED=0
     {
-        go mod init made/for/this &&
+        go mod init etcd-build &&
             go get "go.etcd.io/etcd/server/v3@$version" "go.etcd.io/etcd/etcdctl/v3@$version" \
                 "go.etcd.io/etcd/etcdutl/v3@$version" &&
             go build -trimpath -ldflags='-s -w' -o "$work/usr/bin/etcd" go.etcd.io/etcd/server/v3 &&
@@ -212,8 +211,8 @@ build_etcd() (
 
 # --- promtool ------------------------------------------------------------------------------------
 
-# Prints a directory with promtool: the machine's own, or one in the cache, which is filled if necessary. Like etcd, it
-# is not installed, because Debian's package prometheus would start a service.
+# Prints a directory with promtool, fetching it into the cache if necessary. Like etcd, it is not installed, because
+# Debian's prometheus package starts a service.
 promtool_directory() {
     if have promtool; then
         dirname "$(command -v promtool)"
@@ -229,17 +228,16 @@ fetch_promtool() {
         { say "promtool could not be fetched"; return 1; }
 }
 
-# --- The cache -----------------------------------------------------------------------------------
+# --- Cache ---------------------------------------------------------------------------------------
 
-# alone COMMAND…: runs the command while no other process fills the cache.
+# with_cache_lock COMMAND…: runs the command while holding the cache lock.
 alone() {
     mkdir -p "$cache"
     (flock 9 && "$@") 9>"$cache/lock"
 }
 
-# fetch_packages NAME SUITE VERSION PACKAGE…: unpacks the packages of that distribution whose version begins with
-# VERSION into the directory NAME of the cache. They are unpacked elsewhere first, so a directory in the cache is always
-# complete.
+# fetch_packages NAME SUITE VERSION PACKAGE…: unpacks the packages whose version starts with VERSION into the cache
+# directory NAME. The directory is renamed into place, so it is always complete.
 fetch_packages() (
     local name=$1 suite=$2 version=$3 work package
     shift 3
@@ -249,7 +247,7 @@ fetch_packages() (
     mkdir -p "$work/lists/partial" "$work/archives/partial"
     private_apt "$work" apt-get update -qq || return 1
     version=$(private_apt "$work" apt-cache madison "$1" |
-        awk -F' *[|] *' -v begins="$version" 'substr($2, 1, length(begins)) == begins { print $2; exit }')
+        awk -F' *[|] *' -v prefix="$version" 'substr($2, 1, length(prefix)) == prefix { print $2; exit }')
     [ -n "$version" ] || return 1
     (cd "$work" && private_apt "$work" apt-get download -qq "${@/%/=$version}") || return 1
     for package in "$work"/*.deb; do
@@ -258,7 +256,7 @@ fetch_packages() (
     rm -rf "${cache:?}/$name" && mv "$work/unpacked" "$cache/$name"
 )
 
-# private_apt DIRECTORY COMMAND…: runs apt with sources and lists of its own, and does not change those of the machine.
+# private_apt DIRECTORY COMMAND…: runs apt with private sources and lists, leaving the system's unchanged.
 private_apt() {
     local work=$1 tool=$2
     shift 2
@@ -267,11 +265,11 @@ private_apt() {
         -o APT::Update::Post-Invoke::=true -o APT::Sandbox::User="$(id -un)" "$@"
 }
 
-# The machine's own mirror, but with another suite. apt itself is asked for the mirror, because its sources can have two
-# formats.
+# Prints a sources.list entry for the system's mirror with another suite. The mirror is queried from apt, because
+# sources have two formats.
 private_sources() {
     local mirror keyring components=main
-    # shellcheck disable=SC2016 # for apt to fill in
+    # shellcheck disable=SC2016 # expanded by apt
     mirror=$(apt-get indextargets --format '$(RELEASE) $(COMPONENT) $(REPO_URI)' 'Created-By: Packages' |
         awk '$2 == "main" && $1 !~ /[-\/]/ { print $3; exit }')
     [ -n "$mirror" ] || return 1
@@ -287,7 +285,7 @@ private_sources() {
     fi
 }
 
-# --- The image -----------------------------------------------------------------------------------
+# --- JVM image -----------------------------------------------------------------------------------
 
 # Builds the image, unless it is newer than all its sources. Only one build runs at a time.
 build_image() {
@@ -307,7 +305,7 @@ image_is_current() {
 
 # build ARGUMENT…: runs Maven with these arguments, but no tests.
 build() {
-    say "Building etcd-agent, which takes some minutes"
+    say "Building etcd-agent, which takes a few minutes"
     (cd "$root" && mvn -B -q -T 2 -Dstyle.color=never -DskipTests -Dspotless.check.skip "$@") >&2 || die "the build failed"
     touch "$root/packaging/target/built"
 }

@@ -1,14 +1,14 @@
 # shellcheck shell=bash
-# The file system with which every test host begins: Debian 12 with systemd, polkit and Debian's own etcd packages. It
-# is created once, in the cache of setup.sh, which must be sourced first.
-# shellcheck disable=SC2154 # cache is set there
+# The base image of the test hosts: Debian 12 with systemd, polkit and Debian's etcd packages. It is built once and
+# cached. Sourced after setup.sh.
+# shellcheck disable=SC2154 # setup.sh sets $cache
 
-# Increase this number when the code below changes, so that an old file system is not used any more.
+# Increment this when the code below changes, to invalidate cached images.
 base_edition=3
 
 base_packages=systemd,systemd-sysv,dbus,iproute2,etcd-server,etcd-client,ca-certificates,procps,libpam-systemd
 
-# base_directory: prints the directory of the file system, and creates it if necessary.
+# base_directory: prints the directory of the base image, building it if necessary.
 base_directory() {
     local directory=$cache/hosts/bookworm-$base_edition
     mkdir -p "$cache/hosts"
@@ -19,20 +19,20 @@ base_directory() {
     printf '%s\n' "$directory"
 }
 
-# Created under another name first, so a directory with the final name is always complete.
+# Builds in a temporary directory and renames it, so that a cached image is always complete.
 make_base() (
     local work mirror
-    work=$(mktemp -d "$cache/hosts/making.XXXXXX")
+    work=$(mktemp -d "$cache/hosts/build.XXXXXX")
     trap 'rm -rf --one-file-system "$work"' EXIT
     mirror=$(private_sources bookworm | awk '{ for (i = 2; i <= NF; i++) if ($i ~ /^[a-z]+:\/\//) { print $i; exit } }')
     [ -n "$mirror" ] || return 1
-    say "Making the file system of the test hosts (Debian 12)"
+    say "Building the base image of the test hosts (Debian 12)"
     debootstrap --variant=minbase --include="$base_packages" bookworm "$work/root" "$mirror" >"$work/log" 2>&1 ||
         { tail -n 20 "$work/log" >&2; return 1; }
-    # polkitd is not in the call above, because logind must be configured before it.
+    # polkitd is installed separately, because logind must be configured first.
     in_base "$work/root" apt-get install -y -qq --no-install-recommends polkitd >"$work/log" 2>&1 ||
         { tail -n 20 "$work/log" >&2; return 1; }
-    # Each host creates its own cluster, id and keys.
+    # Each host creates its own cluster, machine ID and keys.
     in_base "$work/root" systemctl disable -q etcd
     rm -rf "$work/root/var/lib/etcd" && install -d -o "$(in_base "$work/root" id -u etcd)" \
         -g "$(in_base "$work/root" id -g etcd)" -m 0700 "$work/root/var/lib/etcd"
@@ -42,8 +42,7 @@ make_base() (
     mv -T "$work/root" "$1"
 )
 
-# Runs a command in the file system. An installation must not start a service, because it would run beside those of this
-# machine.
+# Runs a command in the base image. policy-rc.d keeps package scripts from starting services on the build machine.
 in_base() {
     local base=$1
     shift

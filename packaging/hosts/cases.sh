@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Sets up problems that operators have reported, each on a host of its own. See --help.
-# shellcheck disable=SC2016,SC2154 # variables are for the host's shell; others are set by what stage.sh sources
+# Reproduces problems reported by etcd operators, each on a fresh host. See --help.
+# shellcheck disable=SC2016,SC2154 # variables expand on the test host, or are set by the sourced libraries
 set -uo pipefail
 here=$(dirname "$0")
 # shellcheck source=packaging/hosts/stage.sh
@@ -10,10 +10,9 @@ usage() {
     cat <<'END_OF_USAGE'
 usage: bash packaging/hosts/cases.sh [CASE…]
 
-Reproduces problems that people who run etcd have reported, each on a new host with a real systemd, and checks what the
-package reports or does there. Java tests cover the problems that need no host. Prints a table of the expected results
-and whether they came true; the exit status is 0 if all did. Needs the package that 'mvn -Ppackages package' left in
-packaging/target, and root on Debian. All cases take about 6 minutes.
+Reproduces problems reported by etcd operators, each on a fresh host with a real systemd, and checks how the package
+responds. Problems that need no host are covered by the Java tests. Prints a table of checks and results, and exits with
+0 if all passed. Requires root on Debian and the package built by 'mvn -Ppackages package'. Takes about 6 minutes.
 
   --list   only print the names of the cases
 END_OF_USAGE
@@ -21,50 +20,50 @@ END_OF_USAGE
 
 address=10.77.0.11
 
-# --- Setting a case up ------------------------------------------------------------------------------
+# --- Setup ------------------------------------------------------------------------------------------
 
-# settings LINE…: writes /etc/default/etcd. Call this and the next functions before the host boots.
+# write_settings LINE…: writes /etc/default/etcd. Like the next functions, it must be called before the host boots.
 settings() { printf '%s\n' "$@" >"$(host_root host1)/etc/default/etcd"; }
 
 served_at() {
     settings ETCD_NAME=e1 "ETCD_LISTEN_CLIENT_URLS=$1://$address:2379" "ETCD_ADVERTISE_CLIENT_URLS=$1://$address:2379" "${@:2}"
 }
 
-# puts PATH MODE: writes standard input to that file.
+# write_file PATH MODE: writes standard input to the file.
 puts() {
     mkdir -p "$(host_root host1)/$(dirname "$1")"
     cat >"$(host_root host1)/$1"
     chmod "$2" "$(host_root host1)/$1"
 }
 
-# unit LINE…: replaces Debian's unit of etcd.
+# write_unit LINE…: replaces Debian's etcd unit.
 unit() { printf '%s\n' '[Service]' "$@" '[Install]' WantedBy=multi-user.target | puts etc/systemd/system/etcd.service 0644; }
 
 drop_in() { printf '%s\n' '[Service]' "$@" | puts etc/systemd/system/etcd.service.d/case.conf 0644; }
 
-# Boots the host and installs the agent. etcd may fail, and there may be nothing to do for the agent.
+# Boots the host and installs the agent, without requiring that etcd or the agent starts.
 boots() {
     host_start host1 && await 60 on_quietly host1 systemctl list-units || return 1
     cp "$agent_package" "$(host_root host1)/root/etcd-agent.deb"
     on host1 dpkg -i /root/etcd-agent.deb >"$hosts_work/dpkg.log" 2>&1 || { cat "$hosts_work/dpkg.log"; return 1; }
 }
 
-# --- Looking at what comes of it --------------------------------------------------------------------
+# --- Checks -----------------------------------------------------------------------------------------
 
-# shows WORDS PATTERN COMMAND…: expects output that matches the pattern within a minute, because the agent may notice
-# things late.
+# expect_output DESCRIPTION PATTERN COMMAND…: retries for up to a minute until the output matches, because the agent
+# detects some conditions asynchronously.
 shows() {
-    local words=$1 pattern=$2 came='yes'
+    local description=$1 pattern=$2 result=ok
     shift 2
-    await 60 matches "$pattern" "$@" || came="NO: $(grep -v '^$' <<<"$said" | head -n 12)"
-    row "$words" "$came"
+    await 60 output_matches "$pattern" "$@" || result="FAILED: $(grep -v '^$' <<<"$said" | head -n 12)"
+    print_result "$description" "$result"
 }
 
-# never_shows WORDS PATTERN COMMAND…: expects output that does not match. Runs the command only once.
-never_shows() {
-    local words=$1 came=yes
-    if matches "$2" "${@:3}"; then came="NO: $(grep -E -- "$2" <<<"$said" | head -n 3)"; fi
-    row "$words" "$came"
+# expect_no_output DESCRIPTION PATTERN COMMAND…: runs the command once and expects that its output does not match.
+expect_no_output() {
+    local description=$1 result=ok
+    if output_matches "$2" "${@:3}"; then result="FAILED: $(grep -E -- "$2" <<<"$said" | head -n 3)"; fi
+    print_result "$description" "$result"
 }
 
 matches() {
@@ -72,8 +71,8 @@ matches() {
     tr '\n' ' ' <<<"$said" | grep -qE -- "$1"
 }
 
-row() {
-    [ "$2" = yes ] || failures=$((failures + 1))
+print_result() {
+    [ "$2" = ok ] || failures=$((failures + 1))
     printf '%-28s %-88s %s\n' "$name" "$1" "$2"
 }
 
@@ -83,7 +82,7 @@ never_checks() { never_shows "--check-config: $1" "$2" etcd-agent --check-config
 health() { shows "health: $1" "$2" etcd-agentctl health; }
 is_healthy() { health "the member is healthy" "member .* is healthy"; }
 
-# --- The cases, by where they were reported ---------------------------------------------------------
+# --- Cases, each with its upstream reports ----------------------------------------------------------
 
 # go-yaml/yaml#154, prometheus/prometheus#1275
 case_config_key_twice() {
@@ -97,7 +96,7 @@ listen-client-urls: http://$address:2379,http://127.0.0.1:2379
 advertise-client-urls: http://$address:2379
 END
     boots
-    checks "the last of two equal keys counts" "ETCD_AGENT_ENDPOINT +http://$address:2379"
+    checks "the last duplicate key wins" "ETCD_AGENT_ENDPOINT +http://$address:2379"
     is_healthy
 }
 
@@ -109,8 +108,8 @@ case_config_beats_flags() {
     boots
     is_healthy
     checks "the flag and the misspelled key are ignored" 'etcd ignores --quota-backend-bytes.*ignores: max-wal '
-    never_checks "a float is no problem" PROBLEM
-    shows "health: the quota of the file counts" '8[.]0 GiB' etcd-agentctl health --detail
+    never_checks "a float value is accepted" PROBLEM
+    shows "health: uses the quota from the config file" '8[.]0 GiB' etcd-agentctl health --detail
 }
 
 # etcd-io/etcd#11101
@@ -125,8 +124,8 @@ cert-file: /etc/ssl/etcd/ssl/member-host1.pem
 key-file: /etc/ssl/etcd/ssl/member-host1-key.pem
 END
     boots
-    never_checks "etcd shows no certificate" 'etcd: certificate'
-    diagnoses "where the settings belong" 'client-transport-security'
+    never_checks "no etcd certificate is reported" 'etcd: certificate'
+    diagnoses "names the section for TLS settings" 'client-transport-security'
 }
 
 # etcd-io/etcd#11352, #7986, #12951
@@ -136,7 +135,7 @@ case_db_history() {
     on host1 sh -c 'export ETCDCTL_API=3 ETCDCTL_ENDPOINTS=http://'$address':2379
         for i in 1 2 3 4 5; do etcdctl put /svc/node$i up; done
         value=$(head -c 20000 /dev/zero | tr "\\0" x); for i in $(seq 100); do etcdctl put /svc/heartbeat "$i$value"; done' >/dev/null
-    shows "db tables: whose old revisions fill the file, and how they go" '/svc/heartbeat \(1.9 MiB\).*etcdctl compact' \
+    shows "db tables: names the key with the most history and the compact command" '/svc/heartbeat \(1.9 MiB\).*etcdctl compact' \
         etcd-agentctl db tables --file /var/lib/etcd/default/member/snap/db
 }
 
@@ -144,14 +143,14 @@ case_db_history() {
 case_db_copied_while_etcd_wrote() {
     served_at http
     boots
-    # Like a copy made with cp, whose beginning is older than the rest.
+    # Simulates a copy made with cp, whose first pages are older than the rest.
     on host1 sh -c 'export ETCDCTL_API=3 ETCDCTL_ENDPOINTS=http://'$address':2379; cd /root
         for i in $(seq 200); do etcdctl put "key$i" "$i"; done
         db=/var/lib/etcd/default/member/snap/db; head -c 16384 $db >torn
         for i in $(seq 200); do etcdctl put "key$i" "$i $i"; done; sleep 1; tail -c +16385 $db >>torn' >/dev/null 2>&1
-    shows "db check of a torn copy: not sound, or etcd starts on it" 'right' sh -c '
-        etcd-agentctl db check --file /root/torn | grep -q "is sound" || { echo right; exit; }
-        ETCDCTL_API=3 etcdctl snapshot restore /root/torn --skip-hash-check --data-dir /root/restored$$ >/dev/null 2>&1 && echo right'
+    shows "db check: reports a torn copy unless it can be restored" 'consistent-result' sh -c '
+        etcd-agentctl db check --file /root/torn || { echo consistent-result; exit; }
+        ETCDCTL_API=3 etcdctl snapshot restore /root/torn --skip-hash-check --data-dir /root/restored$$ >/dev/null 2>&1 && echo consistent-result'
 }
 
 # jurmous/etcd4j#64
@@ -162,7 +161,7 @@ case_host_with_underscore() {
     echo "$address db_node_1" >>"$(host_root host1)/etc/hosts"
     boots
     is_healthy
-    shows "members: at its name" 'db_node_1 +healthy' etcd-agentctl members
+    shows "members: reachable by host name" 'db_node_1 +healthy' etcd-agentctl members
 }
 
 # kubernetes-sigs/kubespray#8551, #3106, #8556
@@ -171,14 +170,14 @@ case_run_binary_replaced() {
     boots
     is_healthy
     on host1 sh -c 'cp /usr/bin/etcd /usr/bin/etcd.new && mv -f /usr/bin/etcd.new /usr/bin/etcd && systemctl restart etcd-agent'
-    health "the next start changes etcd's program" 'program-replaced: /usr/bin/etcd.*rolling-restart'
+    health "reports the replaced etcd binary" 'program-replaced: /usr/bin/etcd.*rolling-restart'
 }
 
 # etcd-io/etcd#12887
 case_start_cert_and_key_swapped() {
     served_at https ETCD_CERT_FILE=/etc/ssl/etcd/ssl/member-host1-key.pem ETCD_KEY_FILE=/etc/ssl/etcd/ssl/member-host1.pem
     boots
-    diagnoses "the two files are exchanged" 'are swapped'
+    diagnoses "certificate and key are swapped" 'are swapped'
 }
 
 # etcd-io/etcd#12603, #13859, #2847
@@ -189,15 +188,15 @@ case_start_few_descriptors() {
     is_healthy
     clients 120 &
     await 40 matches 'open-files' etcd-agentctl health
-    health "no client gets in, by the limit of open files, and the unit's setting" 'critical open-files.*LimitNOFILE='
+    health "reports the exhausted open file limit and LimitNOFILE=" 'critical open-files.*LimitNOFILE='
 }
 
-# clients COUNT: opens that many connections and keeps them.
+# open_connections COUNT: opens client connections and keeps them open.
 clients() {
     from_outside python3 -c "
 import socket, time
-held = [socket.create_connection(('$address', 2379), 2) for each in range($1)]
-for each in held: each.sendall(b'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\4\0\0\0\0\0')
+connections = [socket.create_connection(('$address', 2379), 2) for _ in range($1)]
+for connection in connections: connection.sendall(b'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\4\0\0\0\0\0')
 time.sleep(60)"
 }
 
@@ -205,7 +204,7 @@ time.sleep(60)"
 case_start_log_elsewhere() {
     settings ETCD_NAME=e1 ETCD_LOGGER=zap ETCD_LOG_OUTPUTS=/var/lib/etcd/etcd.log ETCD_LISTEN_PEER_URLS=http://10.77.0.77:2380
     boots
-    diagnoses "by the file that etcd logs to" 'address-not-available'
+    diagnoses "reads etcd's log file" 'address-not-available'
 }
 
 # systemd/systemd#2913, coreos/go-systemd#314
@@ -217,7 +216,7 @@ case_start_log_without_id() {
         systemctl reset-failed etcd; systemctl start etcd 2>/dev/null; journalctl --sync
         journalctl -o cat --no-pager "_SYSTEMD_INVOCATION_ID=$(systemctl show -p InvocationID --value etcd)" | grep -q 8G || break
     done'
-    diagnoses "also by lines that tell no run" 'ETCD_QUOTA_BACKEND_BYTES'
+    diagnoses "reads log lines without an invocation ID" 'ETCD_QUOTA_BACKEND_BYTES'
 }
 
 # etcd-io/etcd#10001, #3331, #7370
@@ -225,11 +224,11 @@ case_start_workdir_missing() {
     unit Type=notify WorkingDirectory=/var/lib/etcd-data/ EnvironmentFile=-/etc/default/etcd ExecStart=/usr/bin/etcd \
         Restart=on-failure RestartSec=5
     boots
-    diagnoses "the directory and the command that makes it" 'WorkingDirectory=.*install -d -o USER /var/lib/etcd-data'
+    diagnoses "names the directory and the command to create it" 'WorkingDirectory=.*install -d -o USER /var/lib/etcd-data'
 }
 
-# systemd logs "Starting" only for units that report when they are ready. This unit does not, so all its runs look like
-# one.
+# systemd logs "Starting" only for units that notify readiness. This unit does not, so the journal has no boundary
+# between its invocations.
 case_stopped_after_an_old_failure() {
     served_at http ETCD_DATA_DIR=/var/lib/etcd/default
     unit Type=simple User=etcd EnvironmentFile=/etc/default/etcd ExecStart=/opt/etcd Restart=on-failure RestartSec=1
@@ -243,12 +242,11 @@ END
     boots
     is_healthy
     on host1 systemctl stop etcd
-    diagnoses "it is stopped" 'stopped'
-    never_shows "diagnose: and no word of its old failure" 'rolled-back|tocommit' etcd-agentctl diagnose
+    diagnoses "reports that etcd is stopped" 'stopped'
+    never_shows "diagnose: ignores the failure of a previous invocation" 'rolled-back|tocommit' etcd-agentctl diagnose
 }
 
-# supergiant/control, openshift-ansible, cloudboss/keights: a script in place of docker runs etcd as a process that is
-# not its own.
+# supergiant/control, openshift-ansible, cloudboss/keights. A docker stub runs etcd outside the unit's main process.
 case_unit_docker_run() {
     settings "ETCD_LISTEN_CLIENT_URLS=http://$address:2379" "ETCD_ADVERTISE_CLIENT_URLS=http://$address:2379"
     puts opt/docker 0755 <<'END'
@@ -264,9 +262,9 @@ END
         'ExecStop=-/opt/docker stop etcd' Restart=always RestartSec=2
     boots
     is_healthy
-    checks "what is behind docker is not seen" 'docker'
-    never_checks "no default is told as the name" 'etcd: name +default'
-    shows "recover refuses: where the data is is not known" 'not known|not been found' etcd-agentctl recover --dry-run
+    checks "reports the docker wrapper" 'docker'
+    never_checks "does not assume the default name" 'etcd: name +default'
+    shows "recover refuses: the data directory is unknown" 'not known|not been found' etcd-agentctl recover --dry-run
 }
 
 # gravitational/planet, goodrain/rainbond-install
@@ -277,7 +275,7 @@ case_unit_gateway() {
     checks "this host has no member" 'gateway, not a member'
     shows "restart refuses" 'refus|not a member|no member|cannot|not know' sh -c 'before=$(systemctl show -P MainPID etcd)
         etcd-agentctl restart --reason case; [ "$(systemctl show -P MainPID etcd)" = "$before" ] || echo RESTARTED'
-    never_shows "and touches nothing" RESTARTED echo "$said"
+    never_shows "restart leaves the unit running" RESTARTED echo "$said"
 }
 
 # kubernetes-sigs/kubespray#3016, getamis/vishwakarma
@@ -291,14 +289,14 @@ exec /usr/bin/etcd --listen-client-urls="http://${NODE_ADDRESS}:2379" --advertis
 END
     boots
     is_healthy
-    checks "while etcd runs: its name and address" "http://$address:2379.*etcd: name +epsilon"
-    never_checks "and no word of its defaults" 'etcd: name +default|listens? on localhost'
+    checks "reads name and address from the running process" "http://$address:2379.*etcd: name +epsilon"
+    never_checks "does not report etcd's defaults" 'etcd: name +default|listens? on localhost'
     on host1 systemctl stop etcd
-    checks "while it is stopped: a script stands between" 'etcd: name +not known +/opt/etcd may set it'
-    never_checks "and no default as its name" 'etcd: name +default'
+    checks "reports the wrapper script while etcd is stopped" 'etcd: name +not known +/opt/etcd may set it'
+    never_checks "does not assume the default name" 'etcd: name +default'
 }
 
-# --- All of them ------------------------------------------------------------------------------------
+# --- Main -------------------------------------------------------------------------------------------
 
 all_cases() { sed -n 's/^case_\([a-z0-9_]*\)() {$/\1/p' "$0"; }
 
@@ -310,11 +308,11 @@ main() {
         -*) usage >&2; exit 2 ;;
     esac
     mapfile -t names < <(if [ $# -gt 0 ]; then printf '%s\n' "$@"; else all_cases; fi)
-    for name in "${names[@]}"; do declare -F "case_$name" >/dev/null || die "no case $name; see --list"; done
+    for name in "${names[@]}"; do declare -F "case_$name" >/dev/null || die "unknown case $name; see --list"; done
     stage_empty 3.4
-    printf '%-28s %-88s %s\n' CASE EXPECTED 'CAME OUT'
+    printf '%-28s %-88s %s\n' CASE CHECK RESULT
     for name in "${names[@]}"; do
-        cluster_create debian 1 own || die "no host can be made"
+        cluster_create debian 1 packaged || die "cannot create a host"
         "case_$name"
         host_destroy host1
     done

@@ -1,7 +1,7 @@
 /*
- * Puts the wall clock of one program an hour ahead while the file /run/an-hour-ahead exists. The program must be
- * started with this library preloaded (ld.so(8), LD_PRELOAD), which replaces clock_gettime(2), gettimeofday(2) and
- * time(2). The monotonic clock and all waiting stay unchanged. Built and used by the scenarios.
+ * Moves the wall clock of one process forward by an hour while /run/clock-jump exists. Load it with LD_PRELOAD
+ * (ld.so(8)) to override clock_gettime(2), gettimeofday(2) and time(2). The monotonic clock and timed waits are not
+ * affected.
  */
 #define _GNU_SOURCE
 #include <errno.h>
@@ -10,27 +10,27 @@
 #include <time.h>
 #include <unistd.h>
 
-static time_t ahead(void) {
+static time_t offset_seconds(void) {
     int error = errno;
-    time_t seconds = access("/run/an-hour-ahead", F_OK) == 0 ? 3600 : 0;
+    time_t seconds = access("/run/clock-jump", F_OK) == 0 ? 3600 : 0;
     errno = error;
     return seconds;
 }
 
 int clock_gettime(clockid_t clock, struct timespec *now) {
     int result = (int)syscall(SYS_clock_gettime, clock, now);
-    if (result == 0 && (clock == CLOCK_REALTIME || clock == CLOCK_REALTIME_COARSE)) now->tv_sec += ahead();
+    if (result == 0 && (clock == CLOCK_REALTIME || clock == CLOCK_REALTIME_COARSE)) now->tv_sec += offset_seconds();
     return result;
 }
 
 int gettimeofday(struct timeval *restrict now, void *restrict zone) {
     int result = (int)syscall(SYS_gettimeofday, now, zone);
-    if (result == 0) now->tv_sec += ahead();
+    if (result == 0) now->tv_sec += offset_seconds();
     return result;
 }
 
 time_t time(time_t *now) {
-    time_t shifted = (time_t)syscall(SYS_time, NULL) + ahead();
+    time_t shifted = (time_t)syscall(SYS_time, NULL) + offset_seconds();
     if (now) *now = shifted;
     return shifted;
 }

@@ -1,10 +1,10 @@
 # shellcheck shell=bash
-# Creates an etcd cluster on test hosts, with one member on each and with TLS, set up like Debian's package or like
+# Creates an etcd cluster with TLS on the test hosts, one member per host, with the layout of Debian's package or of
 # Kubespray. Sourced after host.sh.
-# shellcheck disable=SC2154 # hosts_work and the like are set there and in stage.sh
+# shellcheck disable=SC2154 # variables are set by host.sh and stage.sh
 
-# cluster_create LAYOUT N ETCD: creates the hosts 1 to N with a member each. LAYOUT is debian or kubespray. ETCD is a
-# directory with the programs, or "own" for those of the host.
+# cluster_create LAYOUT N ETCD: creates host1 to hostN. LAYOUT is debian or kubespray. ETCD is a directory with the
+# etcd binaries, or "packaged" for those in the base image.
 cluster_create() {
     local layout=$1 count=$2 etcd=$3 number name
     cluster_layout=$layout
@@ -14,12 +14,12 @@ cluster_create() {
     for name in "${cluster_hosts[@]}"; do
         host_create "$name" "${name#host}" || return 1
         give_certificates "$name"
-        [ "$etcd" = own ] || give_etcd "$name" "$etcd"
+        [ "$etcd" = packaged ] || give_etcd "$name" "$etcd"
         "layout_$layout" "$name"
     done
 }
 
-# Created only once, so that clients who trust the old hosts also trust new ones.
+# The CA is created only once, so that running clients also trust recreated hosts.
 make_authority() {
     authority=$hosts_work/authority
     [ ! -e "$authority/ca.pem" ] || return 0
@@ -38,7 +38,7 @@ sign_certificate() {
             -out "$authority/$1.pem" 2>/dev/null
 }
 
-# Writes the certificates where Kubespray has them: {ca,member-HOST,member-HOST-key}.pem, readable only for etcd's user.
+# Installs the certificates at Kubespray's paths ({ca,member-HOST,member-HOST-key}.pem), readable only by etcd's user.
 give_certificates() {
     local name=$1 directory
     directory=$(host_root "$name")/etc/ssl/etcd/ssl
@@ -49,20 +49,20 @@ give_certificates() {
     chmod -R u=rX,go= "$(host_root "$name")/etc/ssl/etcd"
 }
 
-# give_etcd NAME DIRECTORY: replaces the programs of the package by those of another version.
+# install_etcd NAME DIRECTORY: replaces the packaged binaries with another version.
 give_etcd() {
     local program
     for program in etcd etcdctl; do
         install -m 0755 "$2/$program" "$(host_root "$1")/usr/bin/$program"
     done
-    # Since 3.5. Since 3.6 it is the only program that restores snapshots.
+    # etcdutl exists since 3.5, and is required for restoring snapshots since 3.6.
     [ ! -x "$2/etcdutl" ] || install -m 0755 "$2/etcdutl" "$(host_root "$1")/usr/bin/etcdutl"
 }
 
 member_settings() {
-    local name=$1 address other peers=()
+    local name=$1 address peer peers=()
     address=$(host_address "$name")
-    for other in "${cluster_hosts[@]}"; do peers+=("$other=https://$(host_address "$other"):2380"); done
+    for peer in "${cluster_hosts[@]}"; do peers+=("$peer=https://$(host_address "$peer"):2380"); done
     cat <<END
 ETCD_NAME=$name
 ETCD_LISTEN_CLIENT_URLS=https://$address:2379,https://127.0.0.1:2379
@@ -90,7 +90,7 @@ layout_debian() {
     chroot "$(host_root "$1")" systemctl enable -q etcd
 }
 
-# Kubespray's own unit. Its settings are in /etc/etcd.env, etcd runs as root, and its data is in /var/lib/etcd.
+# Kubespray's unit. Its settings are in /etc/etcd.env, etcd runs as root, and its data is in /var/lib/etcd.
 layout_kubespray() {
     local root
     root=$(host_root "$1")
@@ -122,7 +122,7 @@ END
     chroot "$root" systemctl enable -q etcd
 }
 
-# Boots all hosts and waits until every member serves.
+# Boots all hosts and waits until every member is healthy.
 cluster_boot() { on_each host_boot && await 90 cluster_is_healthy; }
 
 cluster_is_healthy() {
@@ -130,10 +130,10 @@ cluster_is_healthy() {
     for name in "${cluster_hosts[@]}"; do member_is_healthy "$name" || return 1; done
 }
 
-# member_is_healthy NAME: whether it reads through a quorum. It is asked from outside the hosts.
-member_is_healthy() { etcdctl_at "$1" get --consistency=l /never >/dev/null 2>&1; }
+# member_is_healthy NAME: succeeds if the member serves a linearizable read from outside the hosts.
+member_is_healthy() { etcdctl_at "$1" get --consistency=l /health-probe >/dev/null 2>&1; }
 
-# etcdctl_at NAME ARGUMENTS…: runs etcdctl outside the hosts, for that member.
+# etcdctl_on NAME ARGUMENTS…: runs etcdctl against the member, from outside the hosts.
 etcdctl_at() {
     local name=$1
     shift
@@ -142,11 +142,11 @@ etcdctl_at() {
         --dial-timeout 2s --command-timeout 4s "$@"
 }
 
-# patiently_at NAME ARGUMENTS…: the same with more time, for commands that are run only once. On a busy machine an
-# answer can take seconds.
+# etcdctl_long NAME ARGUMENTS…: like etcdctl_on with a long timeout, for commands that are not retried. On a busy
+# machine a response can take seconds.
 patiently_at() { etcdctl_at "$1" --command-timeout 60s "${@:2}"; }
 
-# The name of the host whose member is the leader. Waits until there is one.
+# Waits for a leader and prints the name of its host.
 leader_host() { await 60 leader_now; }
 
 leader_now() {

@@ -1,14 +1,18 @@
 # shellcheck shell=bash
-# Calculates figures and compares them with their aims.
+# Statistics helpers for the benchmarks.
 
 median() { sort -n | awk '{ v[NR] = $1 } END { print NR % 2 ? v[(NR + 1) / 2] : (v[NR / 2] + v[NR / 2 + 1]) / 2 }'; }
 
-# verdict FIGURE AIM: says whether the figure is at most the aim.
-verdict() { awk -v f="$1" -v a="$2" 'BEGIN { if (f <= a) printf "aim %s: met", a; else printf "aim %s: missed by %.4g", a, f - a }'; }
+# compare_to_target VALUE TARGET: prints whether the value is at most the target.
+compare_to_target() {
+    awk -v value="$1" -v target="$2" 'BEGIN {
+        if (value <= target) printf "target %s: met", target
+        else printf "target %s: missed by %.4g", target, value - target }'
+}
 
-# ratio WORDS ONE OTHER AIM
-ratio() {
+# print_ratio LABEL VALUE BASELINE TARGET
+print_ratio() {
     local ratio
-    ratio=$(awk -v one="$2" -v other="$3" 'BEGIN { printf "%.2f", one / (other > 0 ? other : 1) }')
-    printf '%-60s %6s   %s\n' "$1" "$ratio" "$(verdict "$ratio" "$4")"
+    ratio=$(awk -v value="$2" -v baseline="$3" 'BEGIN { printf "%.2f", value / (baseline > 0 ? baseline : 1) }')
+    printf '%-60s %6s   %s\n' "$1" "$ratio" "$(compare_to_target "$ratio" "$4")"
 }

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Measures what the installed agent costs a host. See --help.
+# Measures the resource usage of the installed agent. See --help.
 set -uo pipefail
 here=$(dirname "$0")
 # shellcheck source=packaging/hosts/stage.sh
@@ -11,15 +11,15 @@ usage() {
     cat <<'END'
 usage: bash packaging/hosts/footprint.sh [--idle SECONDS] [--package FILE]
 
-Measures, on three hosts with a real systemd, etcd over TLS and the package: the agent's memory after it was idle (for
-600 s by default) and after a rolling restart, its processor time while idle, the time from exec to READY, the time of
-etcd-agentctl health, and sizes. Shows the values of etcd and etcdctl next to them. High values never make it fail. Uses
-the package in packaging/target unless another one is given, such as an earlier version.
+Measures the agent on three hosts with a real systemd and etcd over TLS: memory after idling (600 s by default) and
+after a rolling restart, idle CPU, time from exec to READY, latency of etcd-agentctl health, and package size. Values for
+etcd and etcdctl are shown for comparison. A missed target does not fail the benchmark. Uses the package in
+packaging/target unless --package names another one.
 END
 }
 
-# memory UNIT FIELD: that field of smaps_rollup for the main process, in MiB; the median of the hosts. Their disks are
-# in memory, so pages of files count as private too. Only "Anonymous" is memory that the process really has for itself.
+# memory UNIT FIELD: prints a field of the main process's smaps_rollup in MiB, as the median over all hosts. The hosts'
+# disks are on tmpfs, so file pages count as private; only "Anonymous" reflects the process's own allocations.
 memory() {
     local name
     for name in "${cluster_hosts[@]}"; do
@@ -30,13 +30,13 @@ memory() {
 # memory_rows WHEN
 memory_rows() {
     row "memory $1, RSS" "$(memory etcd-agent Rss)" MiB 50 "etcd $(memory etcd Rss) MiB"
-    row "memory $1, its own" "$(memory etcd-agent Anonymous)" MiB 15 "etcd $(memory etcd Anonymous) MiB"
+    row "memory $1, anonymous" "$(memory etcd-agent Anonymous)" MiB 15 "etcd $(memory etcd Anonymous) MiB"
 }
 
-# Nanoseconds of processor time, including the child processes of the unit (systemctl, journalctl).
+# Prints the unit's CPU time in nanoseconds, including child processes (systemctl, journalctl).
 cpu_nanos() { on "$1" systemctl show -P CPUUsageNSec "$2"; }
 
-# The time from exec to READY=1 in ms; the median of five starts.
+# Prints the time from exec to READY=1 in ms, as the median of five starts.
 ready_after() {
     for _ in 1 2 3 4 5; do
         on host1 systemctl restart "$1" || return 1
@@ -45,33 +45,33 @@ ready_after() {
     done | median
 }
 
-# wall COMMAND: milliseconds, the median of eleven.
+# wall_time COMMAND: prints the median duration of eleven runs in ms.
 wall() {
     on host1 bash -c "for i in 1 2 3 4 5 6 7 8 9 10 11; do s=\$(date +%s%N); $1 >/dev/null 2>&1; e=\$(date +%s%N); echo \$(((e - s) / 1000000)); done" |
         median
 }
 
-# row WHAT FIGURE UNIT AIM BESIDE
+# row LABEL VALUE UNIT TARGET COMPARISON
 row() {
     local verdict=''
-    [ -z "$4" ] || verdict=$(verdict "$2" "$4")
+    [ -z "$4" ] || verdict=$(compare_to_target "$2" "$4")
     printf '%-44s %10s %-5s %-30s %s\n' "$1" "$2" "$3" "$verdict" "$5"
 }
 
 etcdctl_health='ETCDCTL_API=3 etcdctl --endpoints https://127.0.0.1:2379 --cacert /etc/ssl/etcd/ssl/ca.pem --cert /etc/ssl/etcd/ssl/member-host1.pem --key /etc/ssl/etcd/ssl/member-host1-key.pem endpoint health'
 
 main() {
-    local idle=600 given='' begun agent etcd health
+    local idle=600 package='' begun agent etcd health
     while [ $# -gt 0 ]; do
         case $1 in
             --help | -h) usage; exit 0 ;;
             --idle) idle=${2:-}; [ "$idle" -ge 1 ] 2>/dev/null || die "--idle needs a number of seconds"; shift 2 ;;
-            --package) given=${2:-}; [ -r "$given" ] || die "--package needs a file"; shift 2 ;;
+            --package) package=${2:-}; [ -r "$given" ] || die "--package needs a file"; shift 2 ;;
             *) usage >&2; exit 2 ;;
         esac
     done
     stage 3.4 debian 3
-    agent_package=${given:-$agent_package}
+    agent_package=${package:-$agent_package}
     scenario_install_and_it_works || die "the package does not work"
     say "idle for $idle s"
     begun=$SECONDS
@@ -80,16 +80,16 @@ main() {
     sleep "$idle"
     agent=$(awk -v n="$(($(cpu_nanos host1 etcd-agent) - agent))" -v s="$((SECONDS - begun))" 'BEGIN { printf "%.2f", n / s / 1e7 }')
     etcd=$(awk -v n="$(($(cpu_nanos host1 etcd) - etcd))" -v s="$((SECONDS - begun))" 'BEGIN { printf "%.2f", n / s / 1e7 }')
-    row "processor while idle, of one core" "$agent" % 0.2 "etcd $etcd %"
+    row "idle CPU, percent of one core" "$agent" % 0.2 "etcd $etcd %"
     memory_rows 'after idling'
     ctl host1 rolling-restart -y >/dev/null || die "the rolling restart failed"
     memory_rows 'after a rolling restart'
     row "exec to READY" "$(ready_after etcd-agent)" ms 100 ""
-    await 60 calm || die "the cluster is not calm after restarts of the agent: $said"
+    await 60 calm || die "the cluster is not healthy and idle after the agent restarts: $said"
     health=$(wall "$etcdctl_health")
     row "etcd-agentctl health" "$(wall 'etcd-agentctl health')" ms "$health" "etcdctl endpoint health $health ms"
     row "package" "$(awk -v b="$(stat -c %s "$agent_package")" 'BEGIN { printf "%.1f", b / 1e6 }')" MB 14 ""
-    # shellcheck disable=SC2016 # for dpkg-query to fill in
+    # shellcheck disable=SC2016 # expanded by dpkg-query
     row "installed" "$(on host1 dpkg-query -W -f '${Installed-Size}' etcd-agent | awk '{ printf "%.1f", $1 / 1024 }')" MiB '' \
         "etcd-server $(on host1 dpkg-query -W -f '${Installed-Size}' etcd-server | awk '{ printf "%.1f", $1 / 1024 }') MiB"
 }

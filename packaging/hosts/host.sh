@@ -1,9 +1,9 @@
 # shellcheck shell=bash
-# Creates test hosts. Each is a container on this machine with a real systemd, its own file system, network and
-# processes. They share a bridge that nothing else uses. Sourced after setup.sh and base.sh.
+# Creates test hosts: containers with a real systemd and their own file system, network and PID namespaces, connected
+# by a private bridge. Sourced after setup.sh and base.sh.
 # shellcheck disable=SC2154 # cluster_hosts is set by cluster.sh
 
-# Everything that belongs to one run is in one directory, and has the number of the run in its name.
+# All files of a run are in one directory, and its namespaces are named after the run ID.
 hosts_begin() {
     hosts_run=$(printf '%05x' $$)
     hosts_work=$(mktemp -d /var/tmp/etcd-agent-hosts.XXXXXX)
@@ -11,9 +11,9 @@ hosts_begin() {
     trap hosts_end EXIT
     trap 'exit 130' INT
     trap 'exit 143' TERM HUP
-    # In memory, because overlays do not work on every root file system, and because etcd's syncs then need no disk.
-    mount -t tmpfs -o mode=0755 etcd-agent-hosts "$hosts_work" || die "cannot mount a tmpfs: root is needed"
-    hosts_base=$(base_directory) || die "the file system of the test hosts could not be made"
+    # tmpfs, because overlayfs does not work on every root file system, and because it makes fsync fast.
+    mount -t tmpfs -o mode=0755 etcd-agent-hosts "$hosts_work" || die "cannot mount a tmpfs: root is required"
+    hosts_base=$(base_directory) || die "cannot build the base image"
     ip netns add "$hosts_hub"
     ip -n "$hosts_hub" link set lo up
     ip -n "$hosts_hub" link add br0 type bridge
@@ -31,8 +31,8 @@ hosts_end() {
     rmdir "$hosts_work"
 }
 
-# within SECONDS COMMAND…: runs the command, and kills it with all its processes when the time is over. For that it has
-# a process group of its own. A host that is booted meanwhile does not belong to this group.
+# run_with_timeout SECONDS COMMAND…: runs the command in its own process group, and kills the group on timeout. Hosts
+# that the command boots are not in that group.
 within() {
     local limit=$1 status=0
     shift
@@ -40,7 +40,7 @@ within() {
     (set +m; "$@") </dev/null &
     limited=$!
     set +m
-    await "$limit" has_ended "$limited" || { say "    not over after $limit s: $*"; status=1; }
+    await "$limit" has_ended "$limited" || { say "    timed out after $limit s: $*"; status=1; }
     kill -KILL -- "-$limited" 2>/dev/null
     wait "$limited" 2>/dev/null || status=1
     limited=
@@ -49,31 +49,31 @@ within() {
 
 all_hosts() { find "$hosts_work" -mindepth 1 -maxdepth 1 -name 'host*' -printf '%f\n' | sort; }
 
-# host_create NAME NUMBER: creates its disk and its network, but starts nothing yet.
+# host_create NAME NUMBER: creates the host's file system and network, without booting it.
 host_create() {
-    local name=$1 number=$2 other directory=$hosts_work/$1 space=ea-$hosts_run-$1
+    local name=$1 number=$2 peer directory=$hosts_work/$1 netns=ea-$hosts_run-$1
     mkdir -p "$directory"/{upper,scratch,root}
     mount -t overlay -o "lowerdir=$hosts_base,upperdir=$directory/upper,workdir=$directory/scratch" \
         "overlay-$name" "$directory/root" || return 1
     printf '%s\n' "$name" >"$directory/root/etc/hostname"
     {
         printf '127.0.0.1 localhost\n'
-        for other in 1 2 3 4 5; do printf '10.77.0.1%s host%s\n' "$other" "$other"; done
+        for peer in 1 2 3 4 5; do printf '10.77.0.1%s host%s\n' "$peer" "$peer"; done
     } >"$directory/root/etc/hosts"
-    ip netns add "$space"
-    ip -n "$space" link set lo up
-    ip link add "e$hosts_run$number" netns "$space" type veth peer name "$name" netns "$hosts_hub"
-    ip -n "$space" link set "e$hosts_run$number" name eth0
-    ip -n "$space" addr add "10.77.0.1$number/24" dev eth0
-    ip -n "$space" link set eth0 up
+    ip netns add "$netns"
+    ip -n "$netns" link set lo up
+    ip link add "e$hosts_run$number" netns "$netns" type veth peer name "$name" netns "$hosts_hub"
+    ip -n "$netns" link set "e$hosts_run$number" name eth0
+    ip -n "$netns" addr add "10.77.0.1$number/24" dev eth0
+    ip -n "$netns" link set eth0 up
     ip -n "$hosts_hub" link set "$name" master br0
     ip -n "$hosts_hub" link set "$name" up
 }
 
-# Destroys a host with its disk.
+# Destroys a host and its disk.
 host_destroy() {
     host_crash "$1" 2>/dev/null
-    # Otherwise the link disappears some time after its namespace, and the next host could not have its name.
+    # Deleting the namespace removes the link asynchronously, which would keep the next host from reusing its name.
     ip -n "$hosts_hub" link del "$1" 2>/dev/null
     ip netns del "ea-$hosts_run-$1" 2>/dev/null
     umount "$hosts_work/$1/root" 2>/dev/null
@@ -84,15 +84,15 @@ host_destroy() {
 host_root() { printf '%s\n' "$hosts_work/$1/root"; }
 host_address() { printf '10.77.0.1%s\n' "${1#host}"; }
 
-# host_boot NAME: returns when its systemd has started everything, or has tried for a minute.
+# host_boot NAME: returns when systemd has finished booting, or after a minute.
 host_boot() {
     host_start "$1" || return 1
     await 60 on_quietly "$1" systemctl is-system-running --wait ||
         on_quietly "$1" systemctl list-units >/dev/null || { tail -n 20 "$hosts_work/$1/console" >&2; return 1; }
 }
 
-# host_start NAME: returns when its first process is running. Each host may configure its networks. Without that, units
-# with PrivateNetwork= would have no loopback.
+# host_start NAME: returns when the host's init process is running. CAP_NET_ADMIN is needed to bring up loopback in
+# units with PrivateNetwork=.
 host_start() {
     local name=$1 directory=$hosts_work/$1 machine
     rm -f "$directory/init"
@@ -105,18 +105,18 @@ host_start() {
     await 30 host_init_of "$name" "$machine" || { tail -n 20 "$directory/console" >&2; return 1; }
 }
 
-# in_group_of_its_own NAME COMMAND…: runs the command in its own control group. Otherwise all hosts would share one tree
-# of control groups, and each would take the processes of the others for its own.
+# exec_in_cgroup NAME COMMAND…: runs the command in the host's cgroup. Otherwise all hosts would share one cgroup tree
+# and manage each other's processes.
 in_group_of_its_own() {
     local group
     group=$(control_groups)/ea-$hosts_run-$1
     shift
     mkdir -p "$group"
-    # Replaces the subshell in which this runs.
+    # Replaces the calling subshell.
     printf '%s\n' "$BASHPID" >"$group/cgroup.procs" && exec "$@"
 }
 
-# Where version 2 of control groups is mounted, beside version 1 or alone.
+# Prints the cgroup v2 mount point, for the unified or the hybrid hierarchy.
 control_groups() {
     if [ -e /sys/fs/cgroup/cgroup.procs ]; then printf '/sys/fs/cgroup\n'; else printf '/sys/fs/cgroup/unified\n'; fi
 }
@@ -125,7 +125,7 @@ remove_control_groups() {
     find "$(control_groups)/ea-$hosts_run-$1" -depth -type d -exec rmdir {} + 2>/dev/null
 }
 
-# The first child of systemd-nspawn is the host's own first process.
+# Records the PID of the host's init process, which is the first child of systemd-nspawn.
 host_init_of() {
     local init
     init=$(ps -o pid= --ppid "$2" | head -n 1 | tr -d ' ')
@@ -135,7 +135,7 @@ host_init_of() {
 
 host_init() { cat "$hosts_work/$1/init"; }
 
-# Ends a host as a power cut does: all its processes are gone at once, and its disk stays.
+# Simulates a power failure: kills all processes of the host at once and keeps its disk.
 host_crash() {
     local directory=$hosts_work/$1 machine
     [ -f "$directory/init" ] || return 0
@@ -147,7 +147,7 @@ host_crash() {
 
 has_ended() { ! kill -0 "$1" 2>/dev/null; }
 
-# on NAME COMMAND…: runs the command on that host as root, without the environment of this shell.
+# on_host NAME COMMAND…: runs the command on the host as root, with a clean environment.
 on() {
     local name=$1
     shift
@@ -157,21 +157,20 @@ on() {
 
 on_quietly() { on "$@" >/dev/null 2>&1 </dev/null; }
 
-# on_each COMMAND…: runs the command for all hosts at the same time, with the name of the host as its last argument.
-# Fails if one of them fails.
+# for_each_host COMMAND…: runs the command for all hosts in parallel, appending the host name. Fails if any run fails.
 on_each() {
-    local name running=() one status=0
+    local name pids=() pid status=0
     for name in "${cluster_hosts[@]}"; do
         "$@" "$name" &
-        running+=($!)
+        pids+=($!)
     done
-    for one in "${running[@]}"; do wait "$one" || status=1; done
+    for pid in "${pids[@]}"; do wait "$pid" || status=1; done
     return "$status"
 }
 
-# Runs a command outside the hosts, on their network.
+# Runs a command on the hosts' network, outside any host.
 from_outside() { ip netns exec "$hosts_hub" "$@"; }
 
-# Unplugs a host from the network, and plugs it in again.
+# Takes the host's network link down or up.
 host_cut_off() { ip -n "$hosts_hub" link set "$1" down; }
 host_reconnect() { ip -n "$hosts_hub" link set "$1" up; }

@@ -1,7 +1,6 @@
 # shellcheck shell=bash
-# More scenarios on real hosts, which are run with --all. Sourced after scenarios.sh, whose rules for scenarios apply
-# here too.
-# shellcheck disable=SC2034,SC2046,SC2086,SC2154 # set or used by the program that sources this; leases are words
+# Long host scenarios, run with --all. Sourced after scenarios.sh, whose conventions apply.
+# shellcheck disable=SC2034,SC2046,SC2086,SC2154 # variables are shared with test.sh; lease lists are split intentionally
 
 scenario_etcd_that_does_not_start_again_stops_the_rollout() {
     local follower leader started=$SECONDS
@@ -10,10 +9,10 @@ scenario_etcd_that_does_not_start_again_stops_the_rollout() {
     down=("$follower")
     # The preflight passes, because the settings break only while etcd is down.
     must on_each install_hook break "[ \$(hostname) != $follower ] || echo ETCD_SNAPSHOT_COUNT=banana >>$(settings_file)" || return 1
-    must ends_with 1 ctl "$leader" rolling-restart -y --between break --reason 'a broken one' && must says ' failed: ' &&
+    must ends_with 1 ctl "$leader" rolling-restart -y --between break --reason 'broken settings' && must says ' failed: ' &&
         must says unit-active && must says banana && must says 'etcd-agentctl rollout resume' && must rollout_is "$leader" paused &&
         must test $((SECONDS - started)) -lt 60 || return 1
-    # The agent keeps trying, so the operator only has to repair the cause.
+    # The agent keeps retrying, so fixing the cause is enough.
     must on "$follower" sed -i /banana/d "$(settings_file)" && must await 90 ctl "$leader" gates >"$hosts_work/gates.out" &&
         must ends_with 0 ctl "$leader" rollout abort && must on_each remove_hook break
 }
@@ -26,7 +25,7 @@ remove_hook() { rm "$(host_root "$2")/etc/etcd-agent/between.d/$1"; }
 
 scenario_a_member_that_would_not_come_back_is_not_stopped() {
     local line
-    for line in ETCD_FORCE_NEW_CLUSTER=true ETCD_QUOTA_BACKEND_BYTES=8G ETCD_DATA_DIR=/var/lib/etcd/elsewhere \
+    for line in ETCD_FORCE_NEW_CLUSTER=true ETCD_QUOTA_BACKEND_BYTES=8G ETCD_DATA_DIR=/var/lib/etcd/other \
         ETCD_PEER_KEY_FILE=/etc/ssl/etcd/ssl/ca.pem ETCD_INITIAL_ADVERTISE_PEER_URLS=https://host2:2390; do
         printf '%s\n' "$line" >>"$(host_root host2)$(settings_file)"
         must ends_with 3 ctl host2 restart && must says next-start && must ends_with 2 on host2 etcd-agent --check-config &&
@@ -42,30 +41,29 @@ scenario_nothing_starts_a_member_without_its_data() {
     local member
     member=$(on host2 find "$(data_directory)" -maxdepth 2 -name member)
     down=(host2)
-    must install_hook lose "mv $member $member.away" host2 && must ends_with 1 ctl host2 restart --between lose && must says 'stays down' &&
+    must install_hook move-data "mv $member $member.moved" host2 && must ends_with 1 ctl host2 restart --between move-data && must says 'stays down' &&
         must ends_with 3 on host2 systemctl is-active etcd-agent-rescue.timer && must ends_with 3 ctl host2 start &&
         must ends_with 3 ctl host1 restart && must says no-other-disruption || return 1
-    # Neither does the rescue timer of a dead agent, nor the next agent.
+    # Neither the rescue service nor a restarted agent may start etcd.
     must on host2 systemctl stop etcd-agent && must on host2 systemctl start etcd-agent-rescue.service &&
         must on host2 systemctl start etcd-agent && must ends_with 3 ctl host2 start &&
         must ends_with 3 on host2 systemctl is-active etcd && must on host2 test ! -e "$member" || return 1
-    must on host2 mv "$member.away" "$member" && must ends_with 0 ctl host2 start --settle 0 && must remove_hook lose host2
+    must on host2 mv "$member.moved" "$member" && must ends_with 0 ctl host2 start --settle 0 && must remove_hook move-data host2
 }
 
-# etcd 3.6 beside 3.4 makes the others panic; 3.3 cannot run in a cluster of 3.4.
+# An etcd 3.6 member makes 3.4 members panic, and 3.3 cannot run in a 3.4 cluster.
 scenario_etcd_upgraded_to_a_version_that_does_not_fit_stays_down() {
-    local other
+    local incompatible
     down=(host3)
-    other=$(etcd_directory 3.6 || etcd_directory 3.3) || fail "neither etcd 3.6 nor 3.3 can be had" || return 1
-    must install -D -m 0755 "$other/etcd" "$(host_root host3)/opt/other/etcd" && must on host3 cp /usr/bin/etcd /opt/other/old &&
-        must install_hook skip 'exec install /opt/other/etcd /usr/bin/etcd' host3 || return 1
+    incompatible=$(etcd_directory 3.6 || etcd_directory 3.3) || fail "neither etcd 3.6 nor 3.3 is available" || return 1
+    must install -D -m 0755 "$incompatible/etcd" "$(host_root host3)/opt/incompatible/etcd" && must on host3 cp /usr/bin/etcd /opt/incompatible/old &&
+        must install_hook skip 'exec install /opt/incompatible/etcd /usr/bin/etcd' host3 || return 1
     must ends_with 1 ctl host3 restart --between skip && must says 'Install etcd 3.4 or 3.5 as /usr/bin/etcd' &&
-        must ends_with 3 on host3 systemctl is-active etcd && must on host3 install /opt/other/old /usr/bin/etcd &&
-        must ends_with 0 ctl host3 start --settle 0 && must remove_hook skip host3 && must on host3 rm -r /opt/other
+        must ends_with 3 on host3 systemctl is-active etcd && must on host3 install /opt/incompatible/old /usr/bin/etcd &&
+        must ends_with 0 ctl host3 start --settle 0 && must remove_hook skip host3 && must on host3 rm -r /opt/incompatible
 }
 
-# The agent's sandbox only gives access to the old directory. So the agent must end and be started again, or it could
-# not move data there.
+# The sandbox has the old directory bind-mounted, so the agent must restart to get write access to the new one.
 scenario_directory_of_etcd_replaced_under_the_agent() {
     local before
     down=(host2)
@@ -73,27 +71,27 @@ scenario_directory_of_etcd_replaced_under_the_agent() {
     must on host2 systemctl stop etcd &&
         must on host2 sh -c 'cd /var/lib && cp -a etcd etcd.copy && rm -rf etcd && mv etcd.copy etcd' &&
         must await 60 another_agent host2 "$before" && must on host2 systemctl start etcd && must becomes_calm || return 1
-    # It refuses because the member is alive, and not because of the directory.
+    # The refusal must be due to the live member, not the directory.
     must ends_with 3 ctl host2 recover --dry-run && must says 'FAIL member-dead' && must says 'ok   data-directory'
 }
 
-# Only the agent's clock jumps. etcd is a static program and gets its time from the kernel, which all hosts share.
-# libfaketime does not work here: every wait of the agent's threads would end at once, and they would only spin.
+# Only the agent's clock jumps: etcd is statically linked and uses the kernel's clock, which all hosts share.
+# libfaketime is not usable, because it makes every timed wait of the agent return immediately.
 scenario_clock_jumps_in_mid_restart() {
     local change
     down=(host3)
     must cc -shared -fPIC -O2 -o "$(host_root host3)/usr/local/lib/clock_jump.so" "$stage_directory/clock_jump.c" || return 1
     must agent_with host3 Environment=LD_PRELOAD=/usr/local/lib/clock_jump.so && must becomes_calm || return 1
     for change in touch rm; do
-        must restart_held host3 between && must on host3 "$change" /run/an-hour-ahead && must let_go host3 || return 1
+        must restart_held host3 between && must on host3 "$change" /run/clock-jump && must let_go host3 || return 1
         outcome
-        [ "$ended" = 0 ] || fail "the restart ended with $ended: $said" || return 1
+        [ "$ended" = 0 ] || fail "the restart exited with $ended: $said" || return 1
         must jumped "$change" || return 1
     done
     must agent_with host3
 }
 
-# Clients cannot fill the agent's heap. So the kernel gives it no more memory, and then it has to read a large value.
+# Clients cannot exhaust the agent's heap, so this limits its address space and then makes it read a large value.
 scenario_an_agent_without_memory_ends_and_the_next_one_starts_etcd() {
     local before
     down=(host1)
@@ -109,15 +107,15 @@ scenario_an_agent_without_memory_ends_and_the_next_one_starts_etcd() {
     outcome
 }
 
-# jumped touch|rm: whether the clock has jumped, according to the times of the agent's last operation, which began
-# before the jump and ended after it.
+# clock_jumped touch|rm: checks the timestamps of the last operation, which started before the jump and finished after
+# it.
 jumped() {
-    local began ended
-    read -r began ended < <(api host3 /v1/operations | sed -n 's/^[^]]*"startedAt":"\([^"]*\)","endedAt":"\([^"]*\)".*/\1 \2/p')
+    local start finish
+    read -r start finish < <(api host3 /v1/operations | sed -n 's/^[^]]*"startedAt":"\([^"]*\)","endedAt":"\([^"]*\)".*/\1 \2/p')
     case $1 in
-        touch) [ $(($(date -d "$ended" +%s) - $(date -d "$began" +%s))) -gt 3000 ] ;;
-        rm) [ $(($(date -d "$began" +%s) - $(date -d "$ended" +%s))) -gt 3000 ] ;;
-    esac || fail "it began at $began and ended at $ended"
+        touch) [ $(($(date -d "$finish" +%s) - $(date -d "$start" +%s))) -gt 3000 ] ;;
+        rm) [ $(($(date -d "$start" +%s) - $(date -d "$finish" +%s))) -gt 3000 ] ;;
+    esac || fail "no clock jump between $start and $finish"
 }
 
 scenario_recover_goes_on_after_its_host_crashed_with_the_data_moved_aside() {
@@ -125,15 +123,15 @@ scenario_recover_goes_on_after_its_host_crashed_with_the_data_moved_aside() {
     broken=$(first_follower)
     down=("$broken")
     must roll_back "$broken" && must can_be_held "$broken" && must hold "$broken" start || return 1
-    in_background ctl "$broken" recover -y --reason 'whose host dies'
-    # Its etcd is about to start without data.
+    in_background ctl "$broken" recover -y --reason 'host crash test'
+    # etcd is about to start without data.
     must await 60 on "$broken" test -s "$join_file" && must await 60 is_held "$broken" || return 1
     host_crash "$broken"
     outcome
     leader=$(leader_host)
     revoke "$leader" $(leases_of_lock "$leader")
     must ends_with 3 ctl "$leader" restart && must says no-other-disruption || return 1
-    # The recovery continues by itself.
+    # The recovery resumes automatically.
     must host_boot "$broken" && must becomes_calm && must is_whole "$broken" && must join_file_is_empty "$broken" && must hashes_are_equal
 }
 
@@ -148,15 +146,15 @@ scenario_hosts_rebooted_one_by_one_under_load() {
     must all_were_rebooted_since "$before"
 }
 
-# If the host comes back without the agent's journal, it is not known whether it was rebooted. It must not be rebooted
-# again and again because of that.
+# If the host comes back without the agent's checkpoint, the agent cannot determine whether it rebooted. That must not
+# cause a reboot loop.
 scenario_a_host_that_hangs_in_its_reboot_pauses_the_rollout() {
     local first other
     first=$(first_follower)
     other=$(another_than "$first")
     down=("$first")
     must on_each allow_reboots && must on_each agent_with_little_patience && must becomes_calm &&
-        must ends_with 0 ctl "$other" rolling-restart -y --reboot --detach --settle 0 --reason 'one that hangs' &&
+        must ends_with 0 ctl "$other" rolling-restart -y --reboot --detach --settle 0 --reason 'hanging reboot' &&
         must goes_down "$first" && must await 150 rollout_is "$other" paused && must ends_with 0 ctl "$other" rollout &&
         must says 'look at the console of that host' || return 1
     rm "$(host_root "$first")/var/lib/etcd-agent/operation.json"
@@ -167,7 +165,7 @@ scenario_a_host_that_hangs_in_its_reboot_pauses_the_rollout() {
 agent_with_little_patience() { agent_with "$1" Environment=ETCD_AGENT_HOOK_TIMEOUT=40; }
 is_told_as_failed() { api "$1" /v1/rollouts/current | grep -q 'the result of the step reboot is not known'; }
 
-# unattended-upgrades does this to several hosts in one night. The second host has to wait while the first one is down.
+# unattended-upgrades can reboot several hosts at the same time. The second host must wait while the first is down.
 scenario_hosts_that_shut_down_at_the_same_moment_go_one_by_one() {
     local before cluster_hosts=(host1 host2)
     down=("${cluster_hosts[@]}")
@@ -184,7 +182,7 @@ shut_down() { on "$1" shutdown -r now; }
 scenario_outside_of_its_window_a_rollout_stops_nobody() {
     local window
     window=$(on host1 sh -c 'date -d "+2 hours" +%H:%M; date -d "+3 hours" +%H:%M' | paste -sd-)
-    must ends_with 0 ctl host1 rolling-restart -y --detach --window "$window" --reason 'only in its window' &&
+    must ends_with 0 ctl host1 rolling-restart -y --detach --window "$window" --reason 'maintenance window test' &&
         must await 60 waits_for_its_window host1 && must ends_with 0 ctl host1 rollout && must says 'which opens at' &&
         must ends_with 0 ctl host1 rollout abort
 }
@@ -194,8 +192,7 @@ waits_for_its_window() { api "$1" /v1/rollouts/current | grep -q 'waiting for th
 allow_reboots() { tell_boots_apart "$1" && on "$1" install -m 0755 /usr/share/doc/etcd-agent/examples/reboot /etc/etcd-agent/between.d/; }
 forbid_reboots() { on "$1" rm /etc/etcd-agent/between.d/reboot; }
 
-# systemd-nspawn sets the id of each boot with a mount over that file. A unit with its own /proc does not see this
-# mount.
+# systemd-nspawn sets the boot ID with a bind mount, which a unit with a private /proc does not see.
 tell_boots_apart() {
     install -D -m 0644 /dev/stdin "$(host_root "$1")/usr/local/lib/systemd/system/etcd-agent.service.d/boot-id.conf" <<'END'
 [Service]
@@ -205,14 +202,14 @@ END
     on "$1" sh -c 'systemctl daemon-reload && systemctl restart etcd-agent' && await 60 agent_answers "$1"
 }
 
-# A reboot ends the container of a host. This machine then starts it again, as firmware does.
+# A reboot terminates the container, so the test has to boot it again.
 boots_again() { goes_down "$1" && host_boot "$1"; }
 goes_down() { await 250 has_ended "$(cat "$hosts_work/$1/nspawn")" && rm -f "$hosts_work/$1/init"; }
 
 boot_ids() { local name; for name in "${cluster_hosts[@]}"; do on "$name" cat /proc/sys/kernel/random/boot_id; done; }
 all_were_rebooted_since() { [ -z "$(printf '%s\n' "$1" "$(boot_ids)" | sort | uniq -d)" ]; }
 
-# The first backup is due at once, and so is the next one when the newest is found damaged.
+# The first backup is due immediately, and so is a replacement for a corrupt latest backup.
 scenario_backups_are_made_and_rehearsed_and_a_damaged_one_is_found() {
     local name file
     for name in "${cluster_hosts[@]}"; do must agent_with "$name" Environment=ETCD_AGENT_BACKUP_INTERVAL=1d || return 1; done
@@ -225,7 +222,7 @@ scenario_backups_are_made_and_rehearsed_and_a_damaged_one_is_found() {
 
 backup_directory=/var/lib/etcd-agent/backups
 
-# Prints HOST/FILE for each good backup.
+# Prints HOST/FILE for each valid backup.
 backups() {
     local name
     for name in "${cluster_hosts[@]}"; do
@@ -238,18 +235,18 @@ has_backup() { [ -n "$(backups)" ]; }
 a_backup_was_rehearsed() {
     local name
     for name in "${cluster_hosts[@]}"; do
-        ! on "$name" journalctl -u etcd-agent-backup@rehearsal --no-pager | grep 'was restored, and a real etcd serves it' >/dev/null || return 0
+        ! on "$name" journalctl -u etcd-agent-backup@rehearsal --no-pager | grep 'restore rehearsal succeeded' >/dev/null || return 0
     done
     return 1
 }
 
 change_a_byte() {
     # shellcheck disable=SC2016 # for the host's shell
-    on "$1" sh -c 'printf X | dd of="$1" bs=1 seek=5000 conv=notrunc status=none' change "$backup_directory/$2"
+    on "$1" sh -c 'printf X | dd of="$1" bs=1 seek=5000 conv=notrunc status=none' sh "$backup_directory/$2"
 }
 
-# In these two scenarios the quorum is lost for good. They lose writes, and members are down together. So they check
-# themselves that no more than that happens.
+# The rebuild scenarios lose the quorum permanently, so overlapping outages and lost writes are expected. They check
+# the extent of the loss themselves.
 scenario_cluster_rebuilt_from_the_only_disk_that_is_left() {
     must ends_with 3 ctl host1 rebuild --dry-run && must says 'The cluster has a quorum' &&
         must destroy_disks "${cluster_hosts[@]:1}" && must rebuild && must lost_is_what_was_announced && must is_as_before
@@ -257,12 +254,12 @@ scenario_cluster_rebuilt_from_the_only_disk_that_is_left() {
 
 scenario_cluster_rebuilt_from_a_backup() {
     must ends_with 0 ctl host1 backup now &&
-        must cp "$(find "$(host_root host1)$backup_directory" -name 'etcd-*.db' | sort | tail -n 1)" "$hosts_work/elsewhere.db" &&
-        must destroy_disks "${cluster_hosts[@]}" && must install -m 0644 "$hosts_work/elsewhere.db" "$(host_root host1)/srv/" &&
-        must rebuild --backup /srv/elsewhere.db && must lost_is_what_was_announced && must is_as_before
+        must cp "$(find "$(host_root host1)$backup_directory" -name 'etcd-*.db' | sort | tail -n 1)" "$hosts_work/offsite.db" &&
+        must destroy_disks "${cluster_hosts[@]}" && must install -m 0644 "$hosts_work/offsite.db" "$(host_root host1)/srv/" &&
+        must rebuild --backup /srv/offsite.db && must lost_is_what_was_announced && must is_as_before
 }
 
-# A member that is behind drops the others from the cluster. They have the only copies of the last writes.
+# A lagging member forces a new cluster. The dropped members have the only copies of the latest writes.
 scenario_writes_that_a_fork_has_dropped_are_rebuilt() {
     must on host3 systemctl stop etcd && must has_new_writes || return 1
     printf 'ETCD_FORCE_NEW_CLUSTER=true\n' >>"$(host_root host3)$(settings_file)"
@@ -270,24 +267,24 @@ scenario_writes_that_a_fork_has_dropped_are_rebuilt() {
         must ends_with 3 ctl host1 recover --yes || return 1
     # shellcheck disable=SC2016 # for sed
     must on host3 sed -i '$d' "$(settings_file)" && must on host3 systemctl stop etcd && must rebuild &&
-        must ends_with 0 patiently_at host1 get /noted/30 && must says kept && must is_as_before
+        must ends_with 0 patiently_at host1 get /tracked/30 && must says kept && must is_as_before
 }
 
-has_new_writes() { local n; for n in $(seq 30); do patiently_at host1 put "/noted/$n" kept >/dev/null || return 1; done; }
+has_new_writes() { local n; for n in $(seq 30); do patiently_at host1 put "/tracked/$n" kept >/dev/null || return 1; done; }
 is_diagnosed() { api "$1" /v1/diagnosis | grep -qF "$2"; }
 
-# destroy_disks HOST…: destroys the disks of these hosts at the same time, while somebody writes. The hosts then boot
-# with new disks, and with etcd stopped.
+# destroy_disks HOST…: destroys the disks of these hosts simultaneously, under write load. The hosts then boot with
+# empty disks and etcd disabled.
 destroy_disks() {
-    local name directory writer crashing=()
-    note_writes >"$hosts_work/noted" &
+    local name directory writer crash_pids=()
+    note_writes >"$hosts_work/acknowledged" &
     writer=$!
-    await 60 has_lines 50 "$hosts_work/noted" || return 1
+    await 60 has_lines 50 "$hosts_work/acknowledged" || return 1
     for name; do
         host_crash "$name" &
-        crashing+=($!)
+        crash_pids+=($!)
     done
-    wait "${crashing[@]}"
+    wait "${crash_pids[@]}"
     kill "$writer"
     wait "$writer" 2>/dev/null
     for name; do
@@ -303,19 +300,20 @@ destroy_disks() {
 note_writes() {
     local number revision
     for ((number = 1; ; number++)); do
-        revision=$(etcdctl_at host1 put "/noted/$number" x -w json 2>/dev/null | sed -n 's/.*"revision":\([0-9]*\).*/\1/p')
+        revision=$(etcdctl_at host1 put "/tracked/$number" x -w json 2>/dev/null | sed -n 's/.*"revision":\([0-9]*\).*/\1/p')
         [ -z "$revision" ] || printf '%s %s\n' "$number" "$revision"
     done
 }
 
 has_lines() { [ "$(wc -l <"$2")" -ge "$1" ]; }
 
-# rebuild OPTION…: runs what the product prints. The hosts crashed under load, so it may ask to accept a loss.
+# rebuild OPTION…: runs the rebuild and the commands that it prints. The hosts crashed under load, so it may require an
+# override for lost writes.
 rebuild() {
     local name retry join
     if ! said=$(ctl host1 rebuild --confirm test --settle 0 "$@" 2>&1); then
         retry=$(sed -n 's/^to proceed anyway: //p' <<<"$said")
-        [ -n "$retry" ] || fail "a refusal without a way forward: $said" || return 1
+        [ -n "$retry" ] || fail "the refusal has no next command: $said" || return 1
         ends_with 0 on host1 sh -c "$retry" </dev/null || return 1
     fi
     announced=$(sed -n 's/.* restoring .*: revision \([0-9]*\), from .*/\1/p' <<<"$said")
@@ -323,27 +321,27 @@ rebuild() {
     for name in "${cluster_hosts[@]:1}"; do ends_with 0 on "$name" sh -c "$join" </dev/null || return 1; done
 }
 
-# All writes that were acknowledged up to the revision that the rebuild announced are there, and no later ones.
+# Checks that exactly the acknowledged writes up to the announced revision are present.
 lost_is_what_was_announced() {
-    [ -n "$announced" ] || fail "it told no revision: $said" || return 1
-    awk -v last="$announced" '$2 <= last { print $1 }' "$hosts_work/noted" | sort >"$hosts_work/announced"
-    patiently_at host1 get --prefix --keys-only /noted/ | sed -n 's|^/noted/||p' | sort >"$hosts_work/kept"
-    # Writes that were not acknowledged may be there too.
-    awk '{ print $1 }' "$hosts_work/noted" | sort | comm -12 - "$hosts_work/kept" | cmp -s - "$hosts_work/announced" ||
-        fail "up to revision $announced there should be $(wc -l <"$hosts_work/announced") writes, and there are $(wc -l <"$hosts_work/kept")" ||
+    [ -n "$announced" ] || fail "the rebuild announced no revision: $said" || return 1
+    awk -v last="$announced" '$2 <= last { print $1 }' "$hosts_work/acknowledged" | sort >"$hosts_work/announced"
+    patiently_at host1 get --prefix --keys-only /tracked/ | sed -n 's|^/tracked/||p' | sort >"$hosts_work/present"
+    # Unacknowledged writes may also be present.
+    awk '{ print $1 }' "$hosts_work/acknowledged" | sort | comm -12 - "$hosts_work/present" | cmp -s - "$hosts_work/announced" ||
+        fail "expected $(wc -l <"$hosts_work/announced") writes up to revision $announced, found $(wc -l <"$hosts_work/present")" ||
         return 1
-    say "    up to revision $announced: $(wc -l <"$hosts_work/announced") of $(wc -l <"$hosts_work/noted") acknowledged writes"
+    say "    up to revision $announced: $(wc -l <"$hosts_work/announced") of $(wc -l <"$hosts_work/acknowledged") acknowledged writes"
 }
 
-# Enables etcd again, and waits until the cluster is calm. The report has all that was down and lost on purpose, so it
-# is skipped. The next report begins after it.
+# Enables etcd again and waits until the cluster is healthy. Discards the observer's report, which has the expected
+# outages and lost writes.
 is_as_before() {
     local name
     for name in "${cluster_hosts[@]}"; do on "$name" systemctl enable -q etcd || return 1; done
-    becomes_calm && watch_report && hashes_are_equal && patiently_at host1 del --prefix /noted/ >/dev/null
+    becomes_calm && watch_report && hashes_are_equal && patiently_at host1 del --prefix /tracked/ >/dev/null
 }
 
-# Near the end, because etcd cannot be downgraded.
+# Runs last, because etcd cannot be downgraded.
 scenario_etcd_upgraded_by_a_rolling_restart_with_a_step() {
     local name newer directory
     down=("${cluster_hosts[@]}")
@@ -357,5 +355,5 @@ scenario_etcd_upgraded_by_a_rolling_restart_with_a_step() {
     must ends_with 0 ctl host1 rolling-restart -y --between upgrade --reason 'etcd 3.5' && must becomes_calm &&
         must ends_with 0 ctl host2 members || return 1
     for name in "${cluster_hosts[@]}"; do rm "$(host_root "$name")/etc/etcd-agent/between.d/upgrade"; done
-    [ "$(grep -c '3\.5\.' <<<"$said")" = "${#cluster_hosts[@]}" ] || fail "not all are 3.5: $said"
+    [ "$(grep -c '3\.5\.' <<<"$said")" = "${#cluster_hosts[@]}" ] || fail "not all members run 3.5: $said"
 }

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs rollouts for hours, and prints what the agents need meanwhile. See --help.
+# Runs rollouts for hours and reports the agents' resource usage. See --help.
 set -uo pipefail
 here=$(dirname "$0")
 # shellcheck source=packaging/hosts/stage.sh
@@ -9,40 +9,40 @@ usage() {
     cat <<'END'
 usage: bash packaging/hosts/soak.sh [--minutes N] [--faults]
 
-Starts three hosts with a real systemd, etcd over TLS and the package that 'mvn -Ppackages package' left in
-packaging/target. For N minutes (120 by default) it runs a rolling restart every minute, under load, and prints the
-memory, the descriptors and the threads of each agent every five minutes.
+Starts three hosts with a real systemd, etcd over TLS and the package built by 'mvn -Ppackages package'. For N minutes
+(120 by default), runs a rolling restart under load every minute, and prints each agent's memory, file descriptors and
+threads every five minutes.
 
-  --faults   run one rollout right after the other, while agents are killed or frozen for up to 80 s, and hosts are cut
-             off for up to 40 s, at random moments
+  --faults   run rollouts back to back with random faults: agents are killed or frozen for up to 80 s, and hosts are
+             partitioned for up to 40 s
 
-The exit status is 0 if every rollout finished, the cluster is calm afterwards, no two members were down at once, and no
+Exits with 0 if every rollout finished, the cluster is healthy afterwards, no two members were down at once, and no
 acknowledged write was lost.
 END
 }
 
-# Runs a rollout to its end. If it pauses because an agent was away, it is resumed, as an operator would do.
+# Runs a rollout to completion. Resumes it, like an operator, if it pauses because an agent was unavailable.
 rollout() {
-    local name deadline=$((SECONDS + 600)) begun=
+    local name deadline=$((SECONDS + 600)) submitted=
     while [ "$SECONDS" -lt "$deadline" ]; do
         for name in "${cluster_hosts[@]}"; do
-            if [ -z "$begun" ]; then
-                ctl "$name" rolling-restart -y --detach --settle 0 --reason 'a soak' >"$hosts_work/rollout.out" 2>&1 && begun=yes
+            if [ -z "$submitted" ]; then
+                ctl "$name" rolling-restart -y --detach --settle 0 --reason 'soak test' >"$hosts_work/rollout.out" 2>&1 && submitted=yes
                 continue
             fi
             case $(rollout_state "$name") in
                 succeeded) return 0 ;;
-                paused) ctl "$name" rollout resume --reason 'a soak' >/dev/null 2>&1 ;;
-                failed | aborted) begun= ;;
+                paused) ctl "$name" rollout resume --reason 'soak test' >/dev/null 2>&1 ;;
+                failed | aborted) submitted= ;;
             esac
         done
         sleep 0.5
     done
-    fail "a rollout does not come to its end: $(cat "$hosts_work/rollout.out") $(ctl host1 rollout 2>&1)"
+    fail "the rollout did not finish: $(cat "$hosts_work/rollout.out") $(ctl host1 rollout 2>&1)"
 }
 
-# Causes faults until the file is deleted.
-faults() {
+# Injects faults until the marker file is deleted.
+inject_faults() {
     local name
     while [ -e "$hosts_work/faults" ]; do
         sleep "$((RANDOM % 20 + 1)).$((RANDOM % 10))"
@@ -64,31 +64,31 @@ freeze() {
 }
 
 cut_off() {
-    echo "cut off $1 for $2 s"
+    echo "partitioned $1 for $2 s"
     host_cut_off "$1"
     sleep "$2"
     host_reconnect "$1"
 }
 
-# tell MINUTES ROLLOUTS
-tell() {
+# print_usage_stats MINUTES ROLLOUTS
+print_usage_stats() {
     local name
     for name in "${cluster_hosts[@]}"; do
         # shellcheck disable=SC2016 # for the host's shell
         on "$name" sh -c 'cd "/proc/$(systemctl show -P MainPID etcd-agent)" &&
             printf "%4s min %4s rollouts  %s  %5.1f MiB  %3d descriptors  %3d threads\n" "$1" "$2" "$(hostname)" \
-                "$(awk "/^VmRSS/ { print \$2 / 1024 }" status)" "$(ls fd | wc -l)" "$(ls task | wc -l)"' tell "$1" "$2"
+                "$(awk "/^VmRSS/ { print \$2 / 1024 }" status)" "$(ls fd | wc -l)" "$(ls task | wc -l)"' sh "$1" "$2"
     done
 }
 
-# no_harm: checks the last report.
+# Checks the latest report for overlapping outages and lost writes.
 no_harm() {
     ! grep -q '^together ' <<<"$watched" || fail "two members were down at once: $watched" || return 1
     grep -qx 'lost 0' <<<"$watched" || fail "acknowledged writes were lost: $watched"
 }
 
 main() {
-    local minutes=120 faults='' begun told=0 rollouts=0 next status=0
+    local minutes=120 faults='' begun reports=0 rollouts=0 next status=0
     while [ $# -gt 0 ]; do
         case $1 in
             --help | -h) usage; exit 0 ;;
@@ -99,21 +99,21 @@ main() {
     done
     stage 3.4 debian 3
     scenario_install_and_it_works || die "the package does not work"
-    watch_start || die "nobody watches"
-    watch_report || die "nobody watches"
+    watch_start || die "the observer is not running"
+    watch_report || die "the observer is not running"
     begun=$SECONDS
-    tell 0 0
+    print_usage_stats 0 0
     if [ -n "$faults" ]; then
         touch "$hosts_work/faults"
-        faults &
+        inject_faults &
         faults=$!
     fi
     while [ $((SECONDS - begun)) -lt $((60 * minutes)) ] && [ "$status" = 0 ]; do
         next=$((SECONDS + 60))
         rollout && rollouts=$((rollouts + 1)) || status=1
-        if [ $(((SECONDS - begun) / 300)) -gt "$told" ]; then
-            told=$(((SECONDS - begun) / 300))
-            tell $((5 * told)) "$rollouts"
+        if [ $(((SECONDS - begun) / 300)) -gt "$reports" ]; then
+            reports=$(((SECONDS - begun) / 300))
+            print_usage_stats $((5 * reports)) "$rollouts"
             watch_report && no_harm || status=1
         fi
         [ -n "$faults" ] || [ "$SECONDS" -ge "$next" ] || sleep $((next - SECONDS))
@@ -121,10 +121,10 @@ main() {
     if [ -n "$faults" ]; then
         rm "$hosts_work/faults"
         wait "$faults"
-        awk '{ count[$1]++ } END { for (what in count) print what, count[what] }' "$hosts_work/faults.log"
+        awk '{ count[$1]++ } END { for (fault in count) print fault, count[fault] }' "$hosts_work/faults.log"
     fi
     becomes_calm && watch_report && no_harm || status=1
-    tell $(((SECONDS - begun) / 60)) "$rollouts"
+    print_usage_stats $(((SECONDS - begun) / 60)) "$rollouts"
     exit "$status"
 }
 

@@ -1,6 +1,6 @@
 # shellcheck shell=bash
-# Every program here begins with this. It sources the other files, and starts hosts with a healthy cluster, on which the
-# package can be installed.
+# Entry point of the host test libraries. Sources them, and starts hosts with a healthy cluster for installing the
+# package.
 
 stage_directory=$(dirname "${BASH_SOURCE[0]}")
 # shellcheck source=packaging/setup.sh
@@ -20,22 +20,22 @@ stage_directory=$(dirname "${BASH_SOURCE[0]}")
 # shellcheck source=packaging/hosts/long.sh
 . "$stage_directory/long.sh"
 
-# stage VERSION LAYOUT COUNT: starts that many hosts, with nothing of ours on them yet. Ends the program if that is not
-# possible. Scenarios also use the variables that it sets.
+# setup_cluster VERSION LAYOUT COUNT: starts the hosts with etcd but without the agent. Exits on failure. Sets
+# variables that the scenarios use.
 stage() {
     stage_empty "$1"
-    cluster_create "$2" "$3" "$programs" || die "the hosts could not be made"
-    cluster_boot || die "the hosts do not come up: $(tail -n 5 "$hosts_work"/host*/console)"
+    cluster_create "$2" "$3" "$programs" || die "cannot create the hosts"
+    cluster_boot || die "the hosts failed to boot: $(tail -n 5 "$hosts_work"/host*/console)"
 }
 
-# stage_empty VERSION: prepares everything that hosts need, but creates none.
+# setup_environment VERSION: prepares the tools, binaries and network, without creating hosts.
 stage_empty() {
-    programs=own
-    [ "$(id -u)" = 0 ] || die "root is needed for containers and network namespaces"
+    programs=packaged
+    [ "$(id -u)" = 0 ] || die "root is required for containers and network namespaces"
     require mvn openssl ps flock setsid cc curl python3 ip debootstrap systemd-nspawn
     agent_package=$(find "$root/packaging/target" -maxdepth 1 -name 'etcd-agent_*.deb' | head -n 1)
-    [ -n "$agent_package" ] || die "no package in packaging/target; make it: mvn -DskipTests -Ppackages package"
+    [ -n "$agent_package" ] || die "no package in packaging/target; build it with: mvn -DskipTests -Ppackages package"
     outside_etcdctl=$(etcd_directory 3.5 || etcd_directory 3.4)/etcdctl
-    [ "$1" = 3.4 ] || programs=$(etcd_directory "$1") || die "etcd $1 cannot be had on this machine"
+    [ "$1" = 3.4 ] || programs=$(etcd_directory "$1") || die "etcd $1 is not available on this machine"
     hosts_begin
 }

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Runs the tests on real hosts. See --help.
-# shellcheck disable=SC2031 # what setup.sh sets in a subshell is for that
+# shellcheck disable=SC2031 # setup.sh sets these only for its own subshell
 set -uo pipefail
 here=$(dirname "$0")
 # shellcheck source=packaging/hosts/stage.sh
@@ -10,25 +10,23 @@ usage() {
     cat <<'END_OF_USAGE'
 usage: bash packaging/hosts/test.sh [--etcd VERSION] [--layout debian|kubespray] [--hosts N] [--all | SCENARIO…]
 
-Boots hosts with a real systemd and one etcd member each, installs the package that 'mvn -Ppackages package' left in
-packaging/target on them, and runs scenarios there one after the other, under one load and one observer. Needs root on
-Debian. Everything is in containers and network namespaces of its own, and nothing is left behind. Several runs at the
-same time are possible.
+Boots hosts with a real systemd and one etcd member each, installs the package built by 'mvn -Ppackages package', and
+runs scenarios in sequence under continuous write load. Requires root on Debian. Each run uses its own containers and
+network namespaces and cleans up after itself, so runs can be concurrent.
 
-By default, it runs the short scenarios in scenarios.sh, which takes about 5 minutes. With Kubespray's layout, even with
---all, it runs only the scenarios that depend on the layout, which takes about 3 minutes. The installation always comes
-first.
+By default, runs the short scenarios in scenarios.sh (about 5 minutes). With the Kubespray layout, runs only the
+layout-dependent scenarios, even with --all (about 3 minutes). The installation scenario always runs first.
 
   --all            also run the long scenarios in long.sh, which takes about 15 minutes
   SCENARIO…        run only these, without "scenario_", in the order of --list
-  --etcd VERSION   3.3 to 3.7; the default is 3.4, which the hosts already have
+  --etcd VERSION   3.3 to 3.7; the default is 3.4, which is in the base image
   --layout NAME    set up etcd like Debian's package (debian, the default) or like Kubespray (kubespray)
   --hosts N        number of hosts, from 3 to 5; the default is 3
-  --limit MINUTES  limit for the whole run; what has not run by then counts as failed; the default is 40
+  --limit MINUTES  timeout of the whole run; scenarios not run by then fail; the default is 40
   --list           only print the names of the scenarios
 
-The exit status is 0 if all scenarios passed. A scenario that fails prints the reason and the state of the hosts, and
-the next one gets new hosts.
+Exits with 0 if all scenarios passed. A failed scenario prints the reason and the state of the hosts, which are then
+recreated.
 END_OF_USAGE
 }
 
@@ -41,7 +39,7 @@ all_scenarios() {
     scenarios_in scenarios.sh | tail -n 1
 }
 
-# chosen_scenarios LAYOUT VERSION: prints the scenarios to run, in their order.
+# selected_scenarios LAYOUT VERSION: prints the scenarios to run, in order.
 chosen_scenarios() {
     if [ "${#names[@]}" -gt 0 ]; then
         all_scenarios | grep -Fx "$(printf '%s\n' install_and_it_works "${names[@]}")"
@@ -50,25 +48,25 @@ chosen_scenarios() {
             -e a_rolled_back_member_is_recovered_under_load -e cluster_rebuilt_from_the_only_disk_that_is_left
     elif [ "$all" = yes ]; then
         # This scenario upgrades from 3.4.
-        all_scenarios | if [ "$2" = 3.4 ]; then cat; else grep -v '^etcd_upgraded_'; fi
+        all_scenarios | if [ "$2" = 3.4 ]; then cat; else grep -v '^upgrade_'; fi
     else
         scenarios_in scenarios.sh
     fi
 }
 
-# The limit for each scenario in seconds, in case something hangs.
+# Timeout of each scenario, in seconds.
 scenario_limit=300
 
 run_scenario() {
     local started=$SECONDS
-    if [ "$(left)" -le 0 ]; then
-        say "NOT RUN, the time is over: $1"
+    if [ "$(remaining_seconds)" -le 0 ]; then
+        say "SKIPPED (run timed out): $1"
         failures=$((failures + 1))
         return 1
     fi
     say "--- $1"
-    if within "$(left $scenario_limit)" holds "$1"; then
-        say "    held, $((SECONDS - started)) s"
+    if within "$(remaining_seconds $scenario_limit)" run_and_verify "$1"; then
+        say "    passed, $((SECONDS - started)) s"
     else
         say "FAILED: $1, $((SECONDS - started)) s"
         failures=$((failures + 1))
@@ -77,23 +75,23 @@ run_scenario() {
     fi
 }
 
-# left [MOST]: the seconds that are left of the total limit, but at most MOST.
-left() {
-    local left=$((deadline - SECONDS))
-    if [ $# -gt 0 ] && [ "$left" -gt "$1" ]; then echo "$1"; else echo "$left"; fi
+# remaining_seconds [MAX]: prints the time until the run's deadline, capped at MAX.
+remaining_seconds() {
+    local remaining=$((deadline - SECONDS))
+    if [ $# -gt 0 ] && [ "$remaining" -gt "$1" ]; then echo "$1"; else echo "$remaining"; fi
 }
 
-# holds SCENARIO: runs it, and checks what is expected of every scenario.
-holds() {
-    local down=() calm_by=calm status=0
+# run_and_verify SCENARIO: runs the scenario and checks the invariants that apply to all scenarios.
+run_and_verify() {
+    local down=() calm_by=cluster_is_idle status=0
     watch_report || return 1
-    "scenario_$1" && { await 120 "$calm_by" || fail "the cluster does not become calm: $said"; } || status=1
+    "scenario_$1" && { await 120 "$calm_by" || fail "the cluster did not become healthy and idle: $said"; } || status=1
     watch_report || status=1
     say "    ${watched//$'\n'/$'\n    '}"
     were_down "${down[@]}" && [ "$status" = 0 ]
 }
 
-# Prints the state of the hosts, to find out what went wrong.
+# Prints the state of the hosts for debugging.
 tell_state() {
     local name
     for name in "${cluster_hosts[@]}"; do
@@ -111,7 +109,7 @@ new_hosts() {
 }
 
 main() {
-    local version=3.4 layout=debian count=3 limit=40 all='' names=() name chosen started=$SECONDS
+    local version=3.4 layout=debian count=3 limit=40 all='' names=() name selected started=$SECONDS
     while [ $# -gt 0 ]; do
         case $1 in
             --help | -h) usage; exit 0 ;;
@@ -123,21 +121,21 @@ main() {
                 shift 2
                 ;;
             -*) usage >&2; exit 2 ;;
-            *) declare -F "scenario_$1" >/dev/null || die "no scenario $1; see --list"; names+=("$1"); shift ;;
+            *) declare -F "scenario_$1" >/dev/null || die "unknown scenario $1; see --list"; names+=("$1"); shift ;;
         esac
     done
     [[ $count = [3-5] && $layout = @(debian|kubespray) ]] || { usage >&2; exit 2; }
     failures=0
     deadline=$((SECONDS + 60 * limit))
     stage "$version" "$layout" "$count"
-    watch_start || die "the load does not come up"
+    watch_start || die "cannot start the workload"
     say "$count hosts with etcd $version and the layout $layout are up after $((SECONDS - started)) s"
-    mapfile -t chosen < <(chosen_scenarios "$layout" "$version")
-    for name in "${chosen[@]}"; do
-        run_scenario "$name" || [ "$name" = "${chosen[-1]}" ] || [ "$(left)" -le 0 ] || within "$(left 300)" new_hosts ||
-            { say "no new hosts can be had"; deadline=$SECONDS; }
+    mapfile -t selected < <(chosen_scenarios "$layout" "$version")
+    for name in "${selected[@]}"; do
+        run_scenario "$name" || [ "$name" = "${selected[-1]}" ] || [ "$(remaining_seconds)" -le 0 ] || within "$(remaining_seconds 300)" new_hosts ||
+            { say "cannot recreate the hosts"; deadline=$SECONDS; }
     done
-    say "$((SECONDS - started)) s, ${#chosen[@]} scenarios, $failures failed"
+    say "$((SECONDS - started)) s, ${#selected[@]} scenarios, $failures failed"
     [ "$failures" = 0 ]
 }
 

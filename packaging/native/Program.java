@@ -9,49 +9,49 @@ import org.graalvm.nativeimage.hosted.Feature;
 import org.graalvm.nativeimage.hosted.RuntimeReflection;
 
 /**
- * Agent and etcd-agentctl in one program, because they share much of their code. The name by which it is called decides
- * which of them it is.
+ * Entry point of the native binary, which runs as the agent or as etcd-agentctl depending on its invocation name. One
+ * binary is smaller than two, because they share much of their code.
  */
 final class Program {
 
     private static final long MIB = 1 << 20;
 
-    public static void main(String[] arguments) throws Exception {
+    public static void main(String[] args) throws Exception {
         if (ProcessProperties.getArgumentVectorProgramName().endsWith("ctl")) {
-            // All keys of a backend file are held in memory, as in etcd itself.
+            // The ctl holds all keys of a database file in memory, as etcd does.
             RuntimeOptions.set("MaximumHeapSizePercent", 25);
-            begin(32 * MIB);
-            io.etcdagent.ctl.Main.main(arguments);
+            initializeRuntime(32 * MIB);
+            io.etcdagent.ctl.Main.main(args);
             return;
         }
-        // An agent that listens on the network may have up to 128 more connections.
+        // The TLS listener allows up to 128 additional connections.
         RuntimeOptions.set("MaxHeapSize", (System.getenv("ETCD_AGENT_LISTEN") == null ? 32 : 48) * MIB);
-        begin(3 * MIB);
-        // There is too little traffic here for pools of buffers.
+        initializeRuntime(3 * MIB);
+        // Traffic is too low to benefit from buffer pools.
         System.setProperty("io.netty.allocator.type", "unpooled");
         System.setProperty("io.grpc.netty.useCustomAllocator", "false");
-        Thread tidy = new Thread(Program::releaseWhatStartingNeeded, "tidy");
-        tidy.setDaemon(true);
-        tidy.start();
-        io.etcdagent.daemon.Main.main(arguments);
+        Thread cleaner = new Thread(Program::releaseStartupPages, "page-cleaner");
+        cleaner.setDaemon(true);
+        cleaner.start();
+        io.etcdagent.daemon.Main.main(args);
     }
 
     /**
-     * Initializes the runtime. This sets up signals and shutdown hooks, which otherwise happens only if the runtime
-     * reads options from the command line.
+     * Initializes the runtime, including signal handlers and shutdown hooks. Otherwise that happens only when runtime
+     * options are parsed from the command line.
      *
-     * @param garbage the most memory for new objects, in bytes, before garbage is collected
+     * @param maxNewSize the maximum size of the young generation, in bytes
      */
-    private static void begin(long garbage) {
-        RuntimeOptions.set("MaxNewSize", garbage);
+    private static void initializeRuntime(long maxNewSize) {
+        RuntimeOptions.set("MaxNewSize", maxNewSize);
         VMRuntime.initialize();
     }
 
-    private static void releaseWhatStartingNeeded() {
+    private static void releaseStartupPages() {
         try {
             TimeUnit.MINUTES.sleep(1);
             releaseFilePages();
-        } catch (InterruptedException ending) {
+        } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
         }
     }
@@ -61,29 +61,31 @@ final class Program {
     private static native void releaseFilePages();
 
     /**
-     * Registers what is used by reflection. This is found by rules, because somebody could forget to add it to a list.
-     * Libraries register what they need in their own jars.
+     * Registers classes for reflection by rule, so that no list has to be maintained. Libraries register their own
+     * classes in their jars.
      */
     static final class Reflection implements Feature {
 
         @Override
         public void beforeAnalysis(BeforeAnalysisAccess access) {
             // Messages reads the components of records.
-            access.registerSubtypeReachabilityHandler((during, type) -> registerRecord(type), Record.class);
-            // picocli reads the options of commands, and creates the classes that they refer to.
-            access.registerSubtypeReachabilityHandler((during, type) -> registerCommand(type), Object.class);
+            access.registerSubtypeReachabilityHandler((analysis, type) -> registerRecord(type), Record.class);
+            // picocli reads the commands' options and instantiates the classes that they refer to.
+            access.registerSubtypeReachabilityHandler((analysis, type) -> registerCommand(type), Object.class);
             registerAll(access.findClassByName("picocli.CommandLine$AutoHelpMixin"));
-            // Netty creates a connection from its class.
+            // Netty instantiates channels reflectively.
             access.registerSubtypeReachabilityHandler(
-                    (during, type) -> RuntimeReflection.register(type.getDeclaredConstructors()), Channel.class);
-            // gRPC looks for TCP_USER_TIMEOUT in this class.
-            RuntimeReflection.register(access.findClassByName("io.netty.channel.epoll.EpollChannelOption").getFields());
+                    (analysis, type) -> RuntimeReflection.register(type.getDeclaredConstructors()), Channel.class);
+            // gRPC looks up TCP_USER_TIMEOUT in this class.
+            RuntimeReflection.register(access.findClassByName("io.netty.channel.epoll.EpollChannelOption")
+                    .getFields());
         }
 
         private static void registerRecord(Class<?> type) {
             if (type.isRecord() && type.getName().startsWith("io.etcdagent.")) {
                 RuntimeReflection.registerAllRecordComponents(type);
-                Stream.of(type.getRecordComponents()).forEach(component -> RuntimeReflection.register(component.getAccessor()));
+                Stream.of(type.getRecordComponents())
+                        .forEach(component -> RuntimeReflection.register(component.getAccessor()));
             }
         }
 

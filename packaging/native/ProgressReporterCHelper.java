@@ -1,9 +1,6 @@
 package com.oracle.svm.hosted;
 
-/**
- * Replaces a class of the builder. The original needs a native library in the JDK's directory, only for these figures
- * of the progress report.
- */
+/** Replaces a class of the native-image builder that needs a native library only for its progress output. */
 public final class ProgressReporterCHelper {
 
     private ProgressReporterCHelper() {}

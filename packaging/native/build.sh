@@ -1,48 +1,48 @@
 #!/usr/bin/env bash
-# Compiles agent and etcd-agentctl ahead of time, into one program that needs no Java. See README.md in this directory.
+# Compiles the agent and etcd-agentctl into one native binary. See README.md in this directory.
 #
 #   bash packaging/native/build.sh JARS OUT     JARS: a directory with all jars; OUT: a directory to create
 #
-# Takes 14 minutes of processor time and 6 GB of memory. The result is cached until jars, JDK or files here change.
+# Takes 14 minutes of CPU time and 6 GB of memory. The result is cached until the jars, the JDK or these files change.
 set -euo pipefail
 export LC_ALL=C
 here=$(cd "$(dirname "$0")" && pwd)
 # shellcheck source=packaging/setup.sh
-. "$here/../setup.sh"
+. "$here/../../setup.sh"
 
-# The version of GraalVM's native-image on Maven Central, and that of the JDK that it needs.
+# The version of GraalVM's native-image on Maven Central, and the JDK version that it requires.
 builder_version=25.0.4
 jdk_version=25
 
-# The native libraries of the JDK that the program needs. It is linked with them, and they are installed beside it.
+# The JDK's native libraries that the binary links against. They are installed next to it.
 jdk_libraries=(java net nio zip extnet management management_ext)
-# Libraries that the builder requires, even though the program does not need them.
+# Libraries that only the builder requires.
 more_libraries=(prefs verify)
 
 main() {
     [ $# = 2 ] || { sed -n '2,6s/^# \{0,1\}//p' "$0" >&2; exit 2; }
     jars=$(cd "$1" && pwd)
-    # In a subshell, because it exits if apt does not have this JDK, as on Debian 12. The message below then says what
-    # to do.
+    # In a subshell, because require exits if apt does not have this JDK (Debian 12), and the message below is more
+    # helpful.
     (require "jdk-$jdk_version") || true
     jdk=$(jdks | sed -n "s/^$jdk_version //p" | head -n 1)
-    [ -n "$jdk" ] || die "the packages hold a native program, and JDK $jdk_version is needed to compile it (Debian 13: openjdk-$jdk_version-jdk-headless; or Temurin)"
+    [ -n "$jdk" ] || die "JDK $jdk_version is required to build the native binary (Debian 13: openjdk-$jdk_version-jdk-headless; or Temurin)"
     require mvn cc strip unzip
-    local kept
-    kept=$cache/native/$(what_goes_in | sha256sum | cut -c 1-32)
-    if [ ! -d "$kept" ]; then
+    local cached
+    cached=$cache/native/$(what_goes_in | sha256sum | cut -c 1-32)
+    if [ ! -d "$cached" ]; then
         mkdir -p "$cache/native"
         (
             flock 9
-            [ -d "$kept" ] || compile "$kept"
+            [ -d "$cached" ] || compile "$cached"
         ) 9>"$cache/native/lock"
     fi
     rm -rf "$2"
-    cp -r "$kept" "$2"
-    touch "$kept"
+    cp -r "$cached" "$2"
+    touch "$cached"
 }
 
-# Everything that can change the program, and nothing else.
+# Prints all inputs of the build, for the cache key.
 what_goes_in() {
     (cd "$jars" && sha256sum -- *.jar)
     (cd "$here" && sha256sum -- build.sh *.java *.c include/*)
@@ -54,7 +54,7 @@ compile() {
     work=$(mktemp -d "$cache/native/work.XXXXXX")
     trap 'rm -rf "$work"' EXIT
     mkdir -p "$work"/{builder,c,tmp,classes,patch,out}
-    say "Compiling the native program, which takes some minutes; how far it is: $work/log"
+    say "Compiling the native binary, which takes several minutes; log: $work/log"
     # In the background, because bash ignores "set -e" in a command before "||".
     (
         fetch_builder
@@ -64,11 +64,11 @@ compile() {
         run_builder
         check_program
     ) >"$work/log" 2>&1 &
-    wait $! || { tail -n 40 "$work/log" >&2; die "the native program could not be compiled"; }
+    wait $! || { tail -n 40 "$work/log" >&2; die "the native build failed"; }
     strip "$work/out/etcd-agent"
     find "$work/out" -mindepth 1 ! -name etcd-agent ! -name '*.so' -delete
     mv "$work/out" "$1"
-    # Keep the five newest programs, because one of them may be needed again.
+    # Keep the five most recently used binaries.
     find "$cache/native" -mindepth 1 -maxdepth 1 -type d ! -name 'work.*' -printf '%T@ %p\n' | sort -rn | sed -n '6,$s/^[^ ]* //p' | xargs -r rm -rf
 }
 
@@ -93,8 +93,8 @@ XML
     modules=$(find "$work/builder" -name '*.jar' ! -path "$compiler" | sort | paste -sd:)
 }
 
-# The options with which the program native-image would start the builder. That program is not on Maven Central. The
-# builder uses internal parts of the JDK's modules, so these are opened for it.
+# Prints the JVM options that the native-image launcher would pass to the builder. The launcher is not on Maven
+# Central. The builder uses JDK internals, so their packages are exported to it.
 builder_options() {
     local names module
     names=$(for jar in $compiler ${modules//:/ }; do "$jdk/bin/jar" --describe-module --file "$jar" | sed -n '1s/[ @].*//p'; done | sort -u | paste -sd,)
@@ -119,20 +119,20 @@ builder_options() {
     printf '%s\n' --upgrade-module-path "$compiler" --module-path "$modules" --patch-module "org.graalvm.nativeimage.builder=$work/patch"
 }
 
-# GraalVM has the JDK's native libraries in a form that can be linked into the program. Other JDKs only have shared
-# libraries, which call a JVM. So these are shipped unchanged, with a library of our own in place of the JVM.
+# GraalVM has static versions of the JDK's native libraries. Other JDKs have only shared libraries, which call into
+# libjvm.so. These are shipped unchanged, together with a stub libjvm.so.
 stand_in_for_the_jvm() {
     local cpu library libraries=$work/c
     for library in "${jdk_libraries[@]}"; do cp "$jdk/lib/lib$library.so" "$work/out"; done
     {
         printf '#include <stdio.h>\n#include <stdlib.h>\n'
-        printf 'static void missing(const char *name) { fprintf(stderr, "%%s: there is no JVM here\\n", name); abort(); }\n'
+        printf 'static void missing(const char *name) { fprintf(stderr, "%%s: not implemented in the native binary\\n", name); abort(); }\n'
         nm -D --undefined-only "$work"/out/*.so | awk '$1 == "U" && /JVM_/ { sub(/@.*/, "", $2); print $2 }' | sort -u |
             grep -vxFf <(grep -o 'JVM_[A-Za-z]*' "$here/jvm.c") | sed 's/.*/void &(void) { missing("&"); }/'
     } >"$libraries/missing.c"
     printf 'SUNWprivate_1.1 { global: JVM_*; jio_*; local: *; };\n' >"$libraries/jvm.map"
     cc -O2 -fPIC -shared -s -Wl,-soname,libjvm.so -Wl,--version-script="$libraries/jvm.map" -o "$work/out/libjvm.so" "$here/jvm.c" "$libraries/missing.c"
-    # The builder reads these headers for all processors that it knows. They say in C what its own classes say in Java.
+    # The builder reads these headers for every supported architecture. They mirror its Java declarations.
     mkdir "$libraries/include"
     for cpu in amd64.AMD64 aarch64.AArch64 riscv64.RISCV64; do
         {
@@ -144,7 +144,7 @@ stand_in_for_the_jvm() {
     done
     cc -O2 -fPIC -I"$here/include" -I"$libraries/include" -c "$here/image.c" -o "$libraries/image.o"
     ar rcs "$libraries/liblibchelper.a" "$libraries/image.o"
-    # This library is empty, because all functions are in the one above.
+    # Empty, because liblibchelper.a has all functions.
     ar rcs "$libraries/libjvm.a"
     for library in "${jdk_libraries[@]}" "${more_libraries[@]}"; do
         cc -O2 -fPIC -I"$jdk/include" -I"$jdk/include/linux" -DLIBRARY="$library" -c "$here/onload.c" -o "$libraries/$library.o"
@@ -153,8 +153,7 @@ stand_in_for_the_jvm() {
 }
 
 put_java_together() {
-    # Netty's native library is loaded from the directory of the program. In a jar, it would have to be unpacked at each
-    # start.
+    # Ship Netty's native library next to the binary. From a jar, it would have to be extracted at every start.
     unzip -q -o -j "$jars"/netty-transport-native-epoll-*-linux-x86_64.jar 'META-INF/native/*.so' -d "$work/out"
     strip --strip-unneeded "$work"/out/libnetty*.so
     class_path=$(find "$jars" -name '*.jar' ! -name '*-linux-x86_64.jar' | sort | paste -sd:)
@@ -166,7 +165,7 @@ run_builder() {
     local linked library
     linked=("-H:NativeLinkerOption=-Wl,-rpath,\$ORIGIN" "-H:NativeLinkerOption=$work/out/libjvm.so")
     for library in "${jdk_libraries[@]}"; do linked+=("-H:NativeLinkerOption=$work/out/lib$library.so"); done
-    # The JDK may be a few weeks older or newer than the builder.
+    # The JDK's patch release may differ from the builder's.
     # shellcheck disable=SC2046 # options are words
     JVMCI_VERSION_CHECK=ignore "$jdk/bin/java" @"$work/builder.options" \
         --module org.graalvm.nativeimage.builder/com.oracle.svm.hosted.NativeImageGeneratorRunner \
@@ -177,16 +176,15 @@ run_builder() {
         -H:EnableMonitoringFeatures=threaddump -R:+ExitOnOutOfMemoryError $(options_of_libraries)
 }
 
-# The completion script names every command and option. picocli finds them by reflection, and a native program silently
-# omits those that were not registered.
+# The completion script lists every command and option. picocli finds them by reflection, and a native binary silently
+# omits unregistered ones.
 check_program() {
     ln -s etcd-agent "$work/out/etcd-agentctl"
     diff <("$work/out/etcd-agentctl" completion) <("$jdk/bin/java" -cp "$class_path" io.etcdagent.ctl.Main completion)
 }
 
-# options_of_libraries: the settings of the jars in META-INF/native-image, as options for the builder. Classes are
-# initialized when the program starts, with the settings of that host, except for single classes that must be
-# initialized now.
+# Translates the jars' META-INF/native-image settings into builder options. Classes are initialized at run time, so
+# that they see the host's settings, except for individual classes that require build-time initialization.
 options_of_libraries() {
     local jar file
     for jar in ${class_path//:/ }; do

@@ -1,6 +1,5 @@
-// The C functions that the Java part of a native program calls. GraalVM has them in libchelper.a and libjvm.a, which
-// are not on Maven Central. They are written from the declarations in its Java sources. The comments name the classes
-// with the declarations.
+// C functions called by the native image runtime. GraalVM provides them in libchelper.a and libjvm.a, which are not on
+// Maven Central. They are implemented from the declarations in its Java sources; each comment names the declaring class.
 #define _GNU_SOURCE
 #include <errno.h>
 #include <fcntl.h>
@@ -44,7 +43,7 @@ char *SVM_FindJavaTZmd(const char *mappings, int length) {
     return strdup("UTC");
 }
 
-// LocaleCHelper: the same locale everywhere, because our texts are the same everywhere.
+// LocaleCHelper: a fixed locale, because messages are not localized.
 int svm_initialize_locale(void) { return SVM_LOCALE_INITIALIZATION_SUCCEEDED; }
 svm_locale_props_t *svm_get_locale(void) {
     static svm_locale_props_t english = {"en", 0, "US", 0, 0, 0, 0, 0};
@@ -58,7 +57,7 @@ void *mremapP(void *old, size_t old_size, size_t new_size, int flags, void *addr
     return mremap(old, old_size, new_size, flags, address);
 }
 
-// AMD64LibCHelper: the program is compiled for every x86-64 processor, so there are no features to detect.
+// AMD64LibCHelper: the binary targets baseline x86-64, so there are no features to detect.
 void determineCPUFeatures(CPUFeatures *features) {
     features->fCX8 = features->fCMOV = features->fFXSR = features->fMMX = features->fSSE = features->fSSE2 = 1;
 }
@@ -66,53 +65,53 @@ int checkCPUFeatures(const char *mask) { return 0; }
 int checkCPUFeaturesOrExit(const char *mask, const char *message) { return 0; }
 void codeSynchronization_clearCache(long start, long size) {}
 
-// CSunMiscSignal: the handler counts signals. A Java thread waits for the semaphore, and then asks which signal it was.
-static sem_t arrived;
+// CSunMiscSignal: the handler counts signals. A Java thread waits on the semaphore and then polls the counters.
+static sem_t signal_semaphore;
 static atomic_int opened;
 static atomic_long counts[NSIG];
 
-static void count(int number) {
+static void count_signal(int number) {
     int error = errno;
     atomic_fetch_add(&counts[number], 1);
-    sem_post(&arrived);
+    sem_post(&signal_semaphore);
     errno = error;
 }
 int cSunMiscSignal_open(void) {
     if (atomic_exchange(&opened, 1)) return 1;
-    return sem_init(&arrived, 0, 0) ? -1 : 0;
+    return sem_init(&signal_semaphore, 0, 0) ? -1 : 0;
 }
 int cSunMiscSignal_close(void) {
-    sem_destroy(&arrived);
+    sem_destroy(&signal_semaphore);
     atomic_store(&opened, 0);
     return 0;
 }
-int cSunMiscSignal_awaitSemaphore(void) { return sem_wait(&arrived) && errno != EINTR ? -1 : 0; }
-int cSunMiscSignal_signalSemaphore(void) { return sem_post(&arrived); }
+int cSunMiscSignal_awaitSemaphore(void) { return sem_wait(&signal_semaphore) && errno != EINTR ? -1 : 0; }
+int cSunMiscSignal_signalSemaphore(void) { return sem_post(&signal_semaphore); }
 int cSunMiscSignal_signalRangeCheck(int number) { return number >= 0 && number < NSIG; }
 int cSunMiscSignal_checkPendingSignal(void) {
     for (int number = 0; number < NSIG; number++) {
-        long waiting = atomic_load(&counts[number]);
-        while (waiting > 0)
-            if (atomic_compare_exchange_weak(&counts[number], &waiting, waiting - 1)) return number;
+        long pending = atomic_load(&counts[number]);
+        while (pending > 0)
+            if (atomic_compare_exchange_weak(&counts[number], &pending, pending - 1)) return number;
     }
     return -1;
 }
-void *cSunMiscSignal_signalHandlerFunctionPointer(void) { return count; }
+void *cSunMiscSignal_signalHandlerFunctionPointer(void) { return count_signal; }
 
 // Fcntl, PosixVMThreads: variadic functions, with a fixed number of arguments.
 int openSII(const char *path, int flags, int mode) { return open(path, flags, mode); }
 int openatISII(int directory, const char *path, int flags, int mode) { return openat(directory, path, flags, mode); }
 int fprintfSD(FILE *file, const char *format, char *text, int number) { return fprintf(file, format, text, number); }
 
-// Program: releases the pages of the program and its libraries that were read during the start. Pages that are needed
-// again are read again, from the kernel's cache. Writable pages are not released.
+// Program: releases the read-only pages of the binary and its libraries that were loaded during startup. Pages that are
+// needed again are faulted in from the page cache.
 static int release(struct dl_phdr_info *object, size_t size, void *unused) {
     uintptr_t page = sysconf(_SC_PAGESIZE);
     for (int i = 0; i < object->dlpi_phnum; i++) {
-        const ElfW(Phdr) *part = &object->dlpi_phdr[i];
-        if (part->p_type != PT_LOAD || part->p_flags & PF_W) continue;
-        uintptr_t begin = (object->dlpi_addr + part->p_vaddr) & -page;
-        madvise((void *)begin, object->dlpi_addr + part->p_vaddr + part->p_memsz - begin, MADV_DONTNEED);
+        const ElfW(Phdr) *segment = &object->dlpi_phdr[i];
+        if (segment->p_type != PT_LOAD || segment->p_flags & PF_W) continue;
+        uintptr_t start = (object->dlpi_addr + segment->p_vaddr) & -page;
+        madvise((void *)start, object->dlpi_addr + segment->p_vaddr + segment->p_memsz - start, MADV_DONTNEED);
     }
     return 0;
 }

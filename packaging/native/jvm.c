@@ -1,6 +1,5 @@
-// libjvm.so for a program without a JVM. The JDK's own native libraries (libjava, libnet, libnio ...) call its
-// functions. Here are those that the program really uses. For each of the others, build.sh adds a function that ends
-// the program.
+// A stub libjvm.so for the JDK's native libraries (libjava, libnet, libnio, ...). It implements the functions that the
+// binary uses. build.sh generates an aborting stub for each of the others.
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <pthread.h>

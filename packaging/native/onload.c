@@ -1,21 +1,21 @@
-// The builder expects to link the JDK's native libraries into the program. Here these are shared libraries, so this
-// file is linked instead, once for each of them. It forwards the only call that the program makes itself.
+// The builder expects static versions of the JDK's native libraries. This file is linked once per library instead, and
+// forwards JNI_OnLoad to the shared library.
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <jni.h>
 #include <string.h>
-#define TEXT_OF(x) #x
-#define TEXT(x) TEXT_OF(x)
-#define JOINED(a, b) a##b
-#define NAME(a, b) JOINED(a, b)
+#define STRINGIFY_IMPL(x) #x
+#define STRINGIFY(x) STRINGIFY_IMPL(x)
+#define CONCAT_IMPL(a, b) a##b
+#define CONCAT(a, b) CONCAT_IMPL(a, b)
 
-jint NAME(JNI_OnLoad_, LIBRARY)(JavaVM *vm, void *reserved) {
-    void *library = dlopen("lib" TEXT(LIBRARY) ".so", RTLD_LAZY | RTLD_NOLOAD);
+jint CONCAT(JNI_OnLoad_, LIBRARY)(JavaVM *vm, void *reserved) {
+    void *library = dlopen("lib" STRINGIFY(LIBRARY) ".so", RTLD_LAZY | RTLD_NOLOAD);
     jint (*load)(JavaVM *, void *) = library ? (jint(*)(JavaVM *, void *))dlsym(library, "JNI_OnLoad") : 0;
     if (load) load(vm, reserved);
-    if (strcmp(TEXT(LIBRARY), "nio") == 0) {
-        // The builder initializes this class in its own process. Here the library has to create the socket with which
-        // closing a channel ends a read that is just about to begin. Otherwise that read could wait for ever.
+    if (strcmp(STRINGIFY(LIBRARY), "nio") == 0) {
+        // The builder initializes this class at build time. At run time, the library must still create the socket that
+        // lets closing a channel interrupt a pending read. Otherwise that read could block forever.
         void (*init)(JNIEnv *, jclass) = (void (*)(JNIEnv *, jclass))dlsym(library, "Java_sun_nio_ch_UnixDispatcher_init");
         JNIEnv *env;
         if (!init || (*vm)->GetEnv(vm, (void **)&env, JNI_VERSION_1_8) != JNI_OK) return JNI_ERR;

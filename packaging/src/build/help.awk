@@ -1,11 +1,11 @@
-# Turns a help of etcd-agentctl into mdoc, for its man page. Leaves out what the page says elsewhere.
+# Converts the help output of etcd-agentctl to mdoc for its man page, omitting parts that the page already covers.
 
-# The parts of a help are separated by empty lines.
+# Sections of the help output are separated by empty lines.
 BEGIN { RS = ""; FS = OFS = "\n" }
 
 /^Usage: [^ ]* \[OPTIONS\] COMMAND/ || /^For options shared/ || /^Commands / { next }
 
-# The usage, the summary, and more sentences.
+# The usage line, summary and description.
 /^Usage: / {
     sub(/^Usage: [^ ]* /, ".Ss ")
     sub(/ \[OPTIONS\]/, "")
@@ -14,20 +14,20 @@ BEGIN { RS = ""; FS = OFS = "\n" }
     next
 }
 
-# Everything from here on stays as it is.
+# Examples are copied verbatim.
 /^Examples:/ { examples = 1; $1 = ".Bd -literal"; print; next }
 examples { print ".Pp\n" $0; next }
 END { if (examples) print ".Ed" }
 
-# Lists of options or commands, with headings at the margin. A line that is indented deeply continues a description.
+# Option or command lists with unindented headings. A deeply indented line continues a description.
 {
-    listed = 0
+    in_list = 0
     for (i = 1; i <= NF && $i !~ /^Exit: /; i++) {
         heading = $i !~ /^ /
-        if (heading && listed) print ".El"
+        if (heading && in_list) print ".El"
         if (heading || i == 1) print ".Pp"
-        if (!heading && !listed) print ".Bl -tag -width 20n -compact"
-        listed = !heading
+        if (!heading && !in_list) print ".Bl -tag -width 20n -compact"
+        in_list = !heading
         if (!heading && match($i, /[^ ]/) <= 7) {
             sub(/^ +/, ".It Ic ", $i)
             sub(/  +/, "\n", $i)
@@ -35,5 +35,5 @@ END { if (examples) print ".Ed" }
         sub(/^ +/, "", $i)
         if ($i != "Options:") print $i
     }
-    if (listed) print ".El"
+    if (in_list) print ".El"
 }

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Creates the file tree that every package contains, and a tar of it: tree.sh VERSION TIME. Maven runs it once the image
-# exists.
+# tree.sh VERSION TIME: creates the file tree shared by all packages, and a tar of it. Run by Maven after the image is
+# assembled.
 set -euo pipefail
 export LC_ALL=C TZ=UTC0
 umask 022
@@ -17,11 +17,11 @@ work=$target/packages
 tree=$work/tree
 home=$tree/usr/lib/etcd-agent
 
-# --- The program ---------------------------------------------------------------------------------
+# --- Binary --------------------------------------------------------------------------------------
 
-# The agent and etcd-agentctl are one program, which acts according to its name. Its native libraries are next to it.
+# The agent and etcd-agentctl are symlinks to one binary, whose shared libraries are next to it.
 put_program() {
-    bash "$packaging/native/build.sh" "$target/image/lib" "$home"
+    bash "$sources/native/build.sh" "$target/image/lib" "$home"
     chmod 0755 "$home" "$home/etcd-agent"
     chmod 0644 "$home"/*.so
     mkdir -p "$tree/usr/bin" "$tree/usr/sbin"
@@ -30,11 +30,11 @@ put_program() {
     put 0755 "$packaging/src/image/bin/etcd-health.sh" /usr/bin/etcd-health.sh
 }
 
-# --- What the system reads -----------------------------------------------------------------------
+# --- Units, configuration and documentation ------------------------------------------------------
 
 # put MODE FILE PATH
 put() {
-    [ -e "$2" ] || die "$2 is missing, and belongs into the packages"
+    [ -e "$2" ] || die "$2 is missing"
     install -D -m "$1" "$2" "$tree$3"
 }
 
@@ -63,10 +63,10 @@ put_documents() {
     put 0644 "$root/README.md" /usr/share/doc/etcd-agent/README.md
     put 0644 "$sources/between.d/reboot" /usr/share/doc/etcd-agent/examples/reboot
     put 0644 "$sources/between.d/upgrade-etcd" /usr/share/doc/etcd-agent/examples/upgrade-etcd
-    put 0755 "$root/packaging/examples/roll-two-clusters.py" /usr/share/doc/etcd-agent/examples/roll-two-clusters.py
+    put 0755 "$sources/examples/roll-two-clusters.py" /usr/share/doc/etcd-agent/examples/roll-two-clusters.py
 }
 
-# For people who monitor the agents from elsewhere.
+# Files for the Prometheus and Grafana servers.
 put_monitoring() {
     local file
     for file in etcd-agent.rules.yml etcd-agent.dashboard.json prometheus.yml; do
@@ -80,16 +80,16 @@ put_completion() {
     "$tree/usr/bin/etcd-agentctl" completion | sed 1d >"$bash"
 }
 
-# Most of the man pages comes from the program itself, so that they cannot disagree with it.
+# Most of the man pages' content is generated from the binary, so that it cannot go out of date.
 put_man_pages() {
     print_commands | put_man_page etcd-agentctl.1
     print_settings | put_man_page etcd-agent.8
     print_metrics | put_man_page etcd-agent-metrics.7
-    zgrep -q '^[.]Ss rollout watch' "$tree/usr/share/man/man1/etcd-agentctl.1.gz" || die "etcd-agentctl(1) does not name all commands"
+    zgrep -q '^[.]Ss rollout watch' "$tree/usr/share/man/man1/etcd-agentctl.1.gz" || die "etcd-agentctl(1) is missing commands"
     ln -s etcd-agentctl.1.gz "$tree/usr/share/man/man1/etcd-health.sh.1.gz"
 }
 
-# put_man_page PAGE: replaces each line with @HELP@ in the page with standard input up to the next empty line.
+# put_man_page PAGE: replaces each @HELP@ line in the page with the next paragraph of standard input.
 put_man_page() {
     local directory=$tree/usr/share/man/man${1##*.}
     mkdir -p "$directory"
@@ -103,36 +103,36 @@ put_man_page() {
         die "$1 needs one line with @HELP@ for each part of the help"
 }
 
-# print_commands [COMMAND…]: prints the help of this command of etcd-agentctl, and then that of its subcommands.
+# print_commands [COMMAND…]: prints the help of an etcd-agentctl command and, recursively, of its subcommands.
 print_commands() {
     local help name
     help=$("$tree/usr/bin/etcd-agentctl" "$@" --help)
-    as_mdoc <<<"$help" | awk -f "$packaging/src/build/help.awk"
+    as_mdoc <<<"$help" | awk -f "$sources/build/help.awk"
     while read -r name; do
         print_commands "$@" "$name"
     done < <(sed -n 's/^  \([a-z][a-z-]*\)  .*/\1/p' <<<"$help")
 }
 
-# In the help of the agent, each setting has three lines: its name, what it does, and its default.
+# In the agent's help, each setting has three lines: name, description and default.
 print_settings() {
     "$tree/usr/sbin/etcd-agent" --help | as_mdoc |
         sed -n '/^  [^ ]*ETCD_AGENT_/ { s/^  /.It Ev /p; n; s/^ *//p; n; /unset by default/d; s/^ */.br\n/p }'
 }
 
-# The source of the agent has the metrics in a table. An empty line separates two groups.
+# Extracts the metrics table from Metric.java. Groups are separated by empty lines.
 print_metrics() {
     sed -n '/ = read("""/,/""")/ { //!p }' "$root/agent/daemon/src/main/java/io/etcdagent/daemon/metrics/Metric.java" |
         sed -E -e 's/^ *(gauge|counter|histogram) (\w+)$/.It Ic \2\n.Em \1\n.br/' \
             -e 's/^ *(gauge|counter|histogram) (\w+)\{(.*)\}$/.It Ic \2 Pq \3\n.Em \1\n.br/' -e 's/^ *//'
 }
 
-# Quotes text for mdoc(7). Options and settings are not hyphenated, and dashes and quotes stay what they are, so that they
-# can be copied.
+# Escapes text for mdoc(7). Disables hyphenation of options and settings, and keeps ASCII dashes and quotes, so that
+# commands can be copied.
 as_mdoc() {
     sed -e 's/\\/\\e/g' -e 's/[^ ]*[-_][^ ]*/\\%&/g' -e 's/-/\\-/g' -e "s/'/\\\\(aq/g" -e 's/\(^\| \)[.]/\1\\\&./g'
 }
 
-# --- Only for Debian's package ---------------------------------------------------------------------
+# --- Debian control files --------------------------------------------------------------------------
 
 put_control() {
     rm -rf "$work/deb"
@@ -141,16 +141,16 @@ put_control() {
     sed -i -e "s/@VERSION@/$package_version/" -e "s/@LIBRARIES@/$(libraries)/" "$work/deb/control"
 }
 
-# The libraries that the native code here is linked against, by the names that the linker wrote into it.
+# Prints the package dependencies of the native code, derived from its linked library names and symbol versions.
 libraries() {
     local glibc
     glibc=$(grep -aoh 'GLIBC_2[.][0-9]*' "$home"/etcd-agent "$home"/*.so | sort -Vu | tail -n 1)
     printf 'libc6 (>= %s)' "${glibc#GLIBC_}"
-    ! needs libz.so.1 || printf ', zlib1g'
-    ! needs libstdc++.so.6 || printf ', libstdc++6'
+    ! links_against libz.so.1 || printf ', zlib1g'
+    ! links_against libstdc++.so.6 || printf ', libstdc++6'
 }
 
-needs() { grep -aqF "$1" "$home"/etcd-agent "$home"/*.so; }
+links_against() { grep -aqF "$1" "$home"/etcd-agent "$home"/*.so; }
 
 # -------------------------------------------------------------------------------------------------
 
@@ -167,7 +167,7 @@ main() {
     find "$tree" -exec touch -h -d "$time" {} +
     find "$tree" -type d -exec chmod 0755 {} +
     tar --sort=name --format=gnu --owner=0 --group=0 --numeric-owner --mtime="$time" -C "$tree" -cf "$work/tree.tar" ./etc ./usr
-    say "the tree of the packages is $(du -sm "$tree" | cut -f1) MB"
+    say "package tree: $(du -sm "$tree" | cut -f1) MB"
 }
 
 main

@@ -1,3 +1,3 @@
 #!/bin/sh
-# Prints what `etcdctl cluster-health` used to print, for scripts and people that rely on it.
+# Prints the output format of `etcdctl cluster-health`, for scripts that depend on it.
 exec "$(dirname "$(readlink -f "$0")")/etcd-agentctl" health -o classic "$@"
