@@ -122,7 +122,7 @@
                 <configuration>
                   <executable>bash</executable>
                   <arguments>
-                    <argument>${project.basedir}/src/build/tree.sh</argument>
+                    <argument>${project.basedir}/packages/build/tree.sh</argument>
                     <argument>${packages.version}</argument>
                     <argument>${project.build.outputTimestamp}</argument>
                   </arguments>
@@ -287,13 +287,13 @@ lock and a record kept in etcd itself. Installing, upgrading or removing this pa
                     </entry>
                   </entries>
                   <afterInstallation>
-                    <file>src/packages/rpm/post</file>
+                    <file>packages/rpm/post</file>
                   </afterInstallation>
                   <beforeRemoval>
-                    <file>src/packages/rpm/preun</file>
+                    <file>packages/rpm/preun</file>
                   </beforeRemoval>
                   <afterRemoval>
-                    <file>src/packages/rpm/postun</file>
+                    <file>packages/rpm/postun</file>
                   </afterRemoval>
                 </configuration>
               </execution>

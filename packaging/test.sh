@@ -3,8 +3,8 @@
 set -uo pipefail
 # shellcheck source=packaging/setup.sh
 . "$(dirname "$0")/setup.sh"
-# shellcheck source=packaging/scenarios.sh
-. "$(dirname "$0")/scenarios.sh"
+# shellcheck source=packaging/tests/quickstart.sh
+. "$(dirname "$0")/tests/quickstart.sh"
 
 usage() {
     cat <<'END'
@@ -89,8 +89,8 @@ maven() { (cd "$tree" && mvn -B --no-transfer-progress -Dstyle.color=never "$@")
 job_fetch() {
     etcd_directory 3.5 && promtool_directory || return 1
     hosts_can_be_made || return 0
-    # shellcheck source=packaging/hosts/base.sh
-    . "$root/packaging/hosts/base.sh"
+    # shellcheck source=packaging/tests/hosts/base.sh
+    . "$root/packaging/tests/hosts/base.sh"
     base_directory
 }
 
@@ -139,13 +139,13 @@ job_etcd-3.7() { on_hosts_with 3.7 rolling_restart_under_load; }
 # release, and building 3.6 or 3.7 requires Go.
 on_hosts_with() { if etcd_directory "$1"; then on_hosts --etcd "$@"; else return "$nothing_run"; fi; }
 
-job_cases() { bash "$out/packages/packaging/hosts/cases.sh" "$@"; }
+job_cases() { bash "$out/packages/packaging/tests/hosts/cases.sh" "$@"; }
 
 # Uses a shorter timeout than the job's, so that the log lists the scenarios that were not run.
 on_hosts() {
     local minutes
     minutes=$(all_jobs | awk -v name="$job" '$3 == name { print $4 }')
-    bash "$out/packages/packaging/hosts/test.sh" --limit $((minutes - 1)) "$@"
+    bash "$out/packages/packaging/tests/hosts/test.sh" --limit $((minutes - 1)) "$@"
 }
 
 job_quickstart() { root=$out/packages && in_own_directory test_keep "$(etcd_directory 3.5)"; }

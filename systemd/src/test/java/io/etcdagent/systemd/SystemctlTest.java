@@ -120,7 +120,7 @@ class SystemctlTest {
     @ValueSource(
             strings = {
                 "etcd.service",
-                "etcd-agent-between@upgrade.service",
+                "etcd-agent-hook@upgrade.service",
                 "etcd-agent-rescue.timer",
                 "etcd@a\\x2db.service"
             })

@@ -33,7 +33,7 @@ class RehearsalTest {
                 "ETCD_AGENT_BACKUP_DIR=" + directory,
                 "STATE_DIRECTORY=" + directory,
                 "sh",
-                "src/packages/backup.d/rehearsal"));
+                "packages/backup.d/rehearsal"));
     }
 
     @Test

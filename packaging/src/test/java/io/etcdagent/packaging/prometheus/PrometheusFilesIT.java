@@ -33,7 +33,7 @@ import org.snakeyaml.engine.v2.api.LoadSettings;
 /** Checks that the files for Prometheus and Grafana are valid, and use only metrics that the agent has. */
 class PrometheusFilesIT {
 
-    private static final Path PACKAGE_DIRECTORY = Path.of("src/packages/prometheus");
+    private static final Path PACKAGE_DIRECTORY = Path.of("packages/prometheus");
     private static final Path RULES = PACKAGE_DIRECTORY.resolve("etcd-agent.rules.yml");
     private static final Path DASHBOARD = PACKAGE_DIRECTORY.resolve("etcd-agent.dashboard.json");
     private static final Path RULE_TESTS = Path.of("src/test/prometheus/etcd-agent.rules.test.yml");

@@ -4,20 +4,20 @@
 
 stage_directory=$(dirname "${BASH_SOURCE[0]}")
 # shellcheck source=packaging/setup.sh
-. "$stage_directory/../setup.sh"
-# shellcheck source=packaging/hosts/base.sh
+. "$stage_directory/../../setup.sh"
+# shellcheck source=packaging/tests/hosts/base.sh
 . "$stage_directory/base.sh"
-# shellcheck source=packaging/hosts/host.sh
+# shellcheck source=packaging/tests/hosts/host.sh
 . "$stage_directory/host.sh"
-# shellcheck source=packaging/hosts/cluster.sh
+# shellcheck source=packaging/tests/hosts/cluster.sh
 . "$stage_directory/cluster.sh"
-# shellcheck source=packaging/hosts/agents.sh
+# shellcheck source=packaging/tests/hosts/agents.sh
 . "$stage_directory/agents.sh"
-# shellcheck source=packaging/hosts/failure.sh
-. "$stage_directory/failure.sh"
-# shellcheck source=packaging/hosts/scenarios.sh
+# shellcheck source=packaging/tests/hosts/recovery.sh
+. "$stage_directory/recovery.sh"
+# shellcheck source=packaging/tests/hosts/scenarios.sh
 . "$stage_directory/scenarios.sh"
-# shellcheck source=packaging/hosts/long.sh
+# shellcheck source=packaging/tests/hosts/long.sh
 . "$stage_directory/long.sh"
 
 # setup_cluster VERSION LAYOUT COUNT: starts the hosts with etcd but without the agent. Exits on failure. Sets

@@ -3,12 +3,12 @@
 # shellcheck disable=SC2016,SC2154 # variables expand on the test host, or are set by the sourced libraries
 set -uo pipefail
 here=$(dirname "$0")
-# shellcheck source=packaging/hosts/stage.sh
-. "$here/stage.sh"
+# shellcheck source=packaging/tests/hosts/lib.sh
+. "$here/lib.sh"
 
 usage() {
     cat <<'END_OF_USAGE'
-usage: bash packaging/hosts/cases.sh [CASE…]
+usage: bash packaging/tests/hosts/cases.sh [CASE…]
 
 Reproduces problems reported by etcd operators, each on a fresh host with a real systemd, and checks how the package
 responds. Problems that need no host are covered by the Java tests. Prints a table of checks and results, and exits with

@@ -36,7 +36,7 @@ scenario_the_agent_may_do_no_more_than_it_needs() {
     done
     must as_etcd systemctl start etcd.service && must as_etcd systemctl reset-failed etcd.service || return 1
     for forbidden in 'restart dbus.service' 'stop polkit.service' 'start debug-shell.service' 'mask etcd.service' 'disable etcd.service' \
-        daemon-reload 'kill etcd.service' 'start etcd-agent-between@..service' 'start etcd-agent-rescue.service' \
+        daemon-reload 'kill etcd.service' 'start etcd-agent-hook@..service' 'start etcd-agent-rescue.service' \
         'set-property etcd.service MemoryMax=1G'; do
         # shellcheck disable=SC2086 # split into arguments
         ! as_etcd systemctl $forbidden || fail "the etcd user can run: systemctl $forbidden" || return 1

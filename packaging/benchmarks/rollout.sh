@@ -2,14 +2,14 @@
 # Measures rollout duration and write stalls against a shell loop, and the duration of a recovery. See --help.
 set -uo pipefail
 here=$(dirname "$0")
-# shellcheck source=packaging/hosts/stage.sh
-. "$here/stage.sh"
-# shellcheck source=packaging/hosts/figures.sh
-. "$here/figures.sh"
+# shellcheck source=packaging/tests/hosts/lib.sh
+. "$here/../tests/hosts/lib.sh"
+# shellcheck source=packaging/benchmarks/statistics.sh
+. "$here/statistics.sh"
 
 usage() {
     cat <<'END'
-usage: bash packaging/hosts/pace.sh [--rounds N]
+usage: bash packaging/benchmarks/rollout.sh [--rounds N]
 
 Starts three hosts with a real systemd, etcd over TLS and the package built by 'mvn -Ppackages package'. Under write
 load, runs these variants in alternating order for seven rounds (--rounds):

@@ -10,7 +10,7 @@ umask 022
 package_version=$1
 time=$2
 packaging=$root/packaging
-sources=$packaging/src/packages
+sources=$packaging/packages
 units=$root/systemd/src/main/units
 target=$packaging/target
 work=$target/packages
@@ -40,7 +40,7 @@ put() {
 
 put_units() {
     local unit
-    for unit in etcd-agent.service etcd-agent-rescue.service etcd-agent-rescue.timer etcd-agent-between@.service \
+    for unit in etcd-agent.service etcd-agent-rescue.service etcd-agent-rescue.timer etcd-agent-hook@.service \
         etcd-agent-backup@.service etcd-agent-backup@rehearsal.service etcd-agent-reboot-lock.service \
         etcd.service.d/etcd-agent.conf; do
         put 0644 "$units/$unit" "/usr/lib/systemd/system/$unit"
@@ -49,7 +49,7 @@ put_units() {
     put 0644 "$units/etcd-agent.tmpfiles" /usr/lib/tmpfiles.d/etcd-agent.conf
     put 0755 "$units/etcd-agent-adapt" /usr/lib/etcd-agent/etcd-agent-adapt
     put 0644 "$sources/default/etcd-agent" /etc/default/etcd-agent
-    put 0644 "$sources/between.d/README" /etc/etcd-agent/between.d/README
+    put 0644 "$sources/hooks.d/README" /etc/etcd-agent/hooks.d/README
     put 0644 "$sources/backup.d/README" /etc/etcd-agent/backup.d/README
     put 0755 "$sources/backup.d/rehearsal" /etc/etcd-agent/backup.d/rehearsal
 }
@@ -61,8 +61,8 @@ put_documents() {
         gzip -9n >"$work/changelog.gz"
     put 0644 "$work/changelog.gz" /usr/share/doc/etcd-agent/changelog.gz
     put 0644 "$root/README.md" /usr/share/doc/etcd-agent/README.md
-    put 0644 "$sources/between.d/reboot" /usr/share/doc/etcd-agent/examples/reboot
-    put 0644 "$sources/between.d/upgrade-etcd" /usr/share/doc/etcd-agent/examples/upgrade-etcd
+    put 0644 "$sources/hooks.d/reboot" /usr/share/doc/etcd-agent/examples/reboot
+    put 0644 "$sources/hooks.d/upgrade-etcd" /usr/share/doc/etcd-agent/examples/upgrade-etcd
     put 0755 "$sources/examples/roll-two-clusters.py" /usr/share/doc/etcd-agent/examples/roll-two-clusters.py
 }
 

@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # Creates an etcd cluster with TLS on the test hosts, one member per host, with the layout of Debian's package or of
 # Kubespray. Sourced after host.sh.
-# shellcheck disable=SC2154 # variables are set by host.sh and stage.sh
+# shellcheck disable=SC2154 # variables are set by host.sh and lib.sh
 
 # cluster_create LAYOUT N ETCD: creates host1 to hostN. LAYOUT is debian or kubespray. ETCD is a directory with the
 # etcd binaries, or "packaged" for those in the base image.

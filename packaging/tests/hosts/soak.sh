@@ -2,12 +2,12 @@
 # Runs rollouts for hours and reports the agents' resource usage. See --help.
 set -uo pipefail
 here=$(dirname "$0")
-# shellcheck source=packaging/hosts/stage.sh
-. "$here/stage.sh"
+# shellcheck source=packaging/tests/hosts/lib.sh
+. "$here/lib.sh"
 
 usage() {
     cat <<'END'
-usage: bash packaging/hosts/soak.sh [--minutes N] [--faults]
+usage: bash packaging/tests/hosts/soak.sh [--minutes N] [--faults]
 
 Starts three hosts with a real systemd, etcd over TLS and the package built by 'mvn -Ppackages package'. For N minutes
 (120 by default), runs a rolling restart under load every minute, and prints each agent's memory, file descriptors and

@@ -7,7 +7,7 @@ here=$(dirname "$0")
 
 usage() {
     cat <<'END'
-usage: bash packaging/bench.sh
+usage: bash packaging/benchmarks/all.sh
 
 Builds the packages and runs these benchmarks with their default options. Each has its own --help.
   inspect.sh     time and memory to list a million keys through the agent, compared with etcdctl

@@ -3,12 +3,12 @@
 # shellcheck disable=SC2031 # setup.sh sets these only for its own subshell
 set -uo pipefail
 here=$(dirname "$0")
-# shellcheck source=packaging/hosts/stage.sh
-. "$here/stage.sh"
+# shellcheck source=packaging/tests/hosts/lib.sh
+. "$here/lib.sh"
 
 usage() {
     cat <<'END_OF_USAGE'
-usage: bash packaging/hosts/test.sh [--etcd VERSION] [--layout debian|kubespray] [--hosts N] [--all | SCENARIO…]
+usage: bash packaging/tests/hosts/test.sh [--etcd VERSION] [--layout debian|kubespray] [--hosts N] [--all | SCENARIO…]
 
 Boots hosts with a real systemd and one etcd member each, installs the package built by 'mvn -Ppackages package', and
 runs scenarios in sequence under continuous write load. Requires root on Debian. Each run uses its own containers and

@@ -2,14 +2,14 @@
 # Measures the resource usage of the installed agent. See --help.
 set -uo pipefail
 here=$(dirname "$0")
-# shellcheck source=packaging/hosts/stage.sh
-. "$here/stage.sh"
-# shellcheck source=packaging/hosts/figures.sh
-. "$here/figures.sh"
+# shellcheck source=packaging/tests/hosts/lib.sh
+. "$here/../tests/hosts/lib.sh"
+# shellcheck source=packaging/benchmarks/statistics.sh
+. "$here/statistics.sh"
 
 usage() {
     cat <<'END'
-usage: bash packaging/hosts/footprint.sh [--idle SECONDS] [--package FILE]
+usage: bash packaging/benchmarks/footprint.sh [--idle SECONDS] [--package FILE]
 
 Measures the agent on three hosts with a real systemd and etcd over TLS: memory after idling (600 s by default) and
 after a rolling restart, idle CPU, time from exec to READY, latency of etcd-agentctl health, and package size. Values for

@@ -2,13 +2,13 @@
 # Measures the latency and throughput of health requests. See --help.
 set -euo pipefail
 # shellcheck source=packaging/setup.sh
-. "$(dirname "$0")/setup.sh"
-# shellcheck source=packaging/one-agent.sh
-. "$(dirname "$0")/one-agent.sh"
+. "$(dirname "$0")/../setup.sh"
+# shellcheck source=packaging/benchmarks/fixture.sh
+. "$(dirname "$0")/fixture.sh"
 
 usage() {
     cat <<'END'
-usage: bash packaging/control-bench.sh [--etcd DIR] [--requests N] [--rounds N]
+usage: bash packaging/benchmarks/control.sh [--etcd DIR] [--requests N] [--rounds N]
 
 Starts three etcd members with TLS and one agent, using the binary built by 'mvn -Ppackages package', and measures:
   - p50 and p99 of 1000 (--requests) GET /v1/health on one connection, over the Unix socket and over mutual TLS;

@@ -9,7 +9,7 @@ scenario_etcd_that_does_not_start_again_stops_the_rollout() {
     down=("$follower")
     # The preflight passes, because the settings break only while etcd is down.
     must on_each install_hook break "[ \$(hostname) != $follower ] || echo ETCD_SNAPSHOT_COUNT=banana >>$(settings_file)" || return 1
-    must ends_with 1 ctl "$leader" rolling-restart -y --between break --reason 'broken settings' && must says ' failed: ' &&
+    must ends_with 1 ctl "$leader" rolling-restart -y --hook break --reason 'broken settings' && must says ' failed: ' &&
         must says unit-active && must says banana && must says 'etcd-agentctl rollout resume' && must rollout_is "$leader" paused &&
         must test $((SECONDS - started)) -lt 60 || return 1
     # The agent keeps retrying, so fixing the cause is enough.
@@ -20,8 +20,8 @@ scenario_etcd_that_does_not_start_again_stops_the_rollout() {
 settings_file() { if [ "$cluster_layout" = debian ]; then echo /etc/default/etcd; else echo /etc/etcd.env; fi; }
 
 # install_hook NAME COMMANDS HOST
-install_hook() { printf '#!/bin/sh\n%s\n' "$2" | install -m 0755 /dev/stdin "$(host_root "$3")/etc/etcd-agent/between.d/$1"; }
-remove_hook() { rm "$(host_root "$2")/etc/etcd-agent/between.d/$1"; }
+install_hook() { printf '#!/bin/sh\n%s\n' "$2" | install -m 0755 /dev/stdin "$(host_root "$3")/etc/etcd-agent/hooks.d/$1"; }
+remove_hook() { rm "$(host_root "$2")/etc/etcd-agent/hooks.d/$1"; }
 
 scenario_a_member_that_would_not_come_back_is_not_stopped() {
     local line
@@ -41,7 +41,7 @@ scenario_nothing_starts_a_member_without_its_data() {
     local member
     member=$(on host2 find "$(data_directory)" -maxdepth 2 -name member)
     down=(host2)
-    must install_hook move-data "mv $member $member.moved" host2 && must ends_with 1 ctl host2 restart --between move-data && must says 'stays down' &&
+    must install_hook move-data "mv $member $member.moved" host2 && must ends_with 1 ctl host2 restart --hook move-data && must says 'stays down' &&
         must ends_with 3 on host2 systemctl is-active etcd-agent-rescue.timer && must ends_with 3 ctl host2 start &&
         must ends_with 3 ctl host1 restart && must says no-other-disruption || return 1
     # Neither the rescue service nor a restarted agent may start etcd.
@@ -58,7 +58,7 @@ scenario_etcd_upgraded_to_a_version_that_does_not_fit_stays_down() {
     incompatible=$(etcd_directory 3.6 || etcd_directory 3.3) || fail "neither etcd 3.6 nor 3.3 is available" || return 1
     must install -D -m 0755 "$incompatible/etcd" "$(host_root host3)/opt/incompatible/etcd" && must on host3 cp /usr/bin/etcd /opt/incompatible/old &&
         must install_hook skip 'exec install /opt/incompatible/etcd /usr/bin/etcd' host3 || return 1
-    must ends_with 1 ctl host3 restart --between skip && must says 'Install etcd 3.4 or 3.5 as /usr/bin/etcd' &&
+    must ends_with 1 ctl host3 restart --hook skip && must says 'Install etcd 3.4 or 3.5 as /usr/bin/etcd' &&
         must ends_with 3 on host3 systemctl is-active etcd && must on host3 install /opt/incompatible/old /usr/bin/etcd &&
         must ends_with 0 ctl host3 start --settle 0 && must remove_hook skip host3 && must on host3 rm -r /opt/incompatible
 }
@@ -189,8 +189,8 @@ scenario_outside_of_its_window_a_rollout_stops_nobody() {
 
 waits_for_its_window() { api "$1" /v1/rollouts/current | grep -q 'waiting for the maintenance window, which opens at'; }
 
-allow_reboots() { tell_boots_apart "$1" && on "$1" install -m 0755 /usr/share/doc/etcd-agent/examples/reboot /etc/etcd-agent/between.d/; }
-forbid_reboots() { on "$1" rm /etc/etcd-agent/between.d/reboot; }
+allow_reboots() { tell_boots_apart "$1" && on "$1" install -m 0755 /usr/share/doc/etcd-agent/examples/reboot /etc/etcd-agent/hooks.d/; }
+forbid_reboots() { on "$1" rm /etc/etcd-agent/hooks.d/reboot; }
 
 # systemd-nspawn sets the boot ID with a bind mount, which a unit with a private /proc does not see.
 tell_boots_apart() {
@@ -349,11 +349,11 @@ scenario_etcd_upgraded_by_a_rolling_restart_with_a_step() {
     for name in "${cluster_hosts[@]}"; do
         directory=$(host_root "$name")
         install -D -m 0755 -t "$directory/opt/etcd-3.5" "$newer/etcd" "$newer/etcdctl"
-        printf '#!/bin/sh\nexec install -m 0755 /opt/etcd-3.5/etcd /opt/etcd-3.5/etcdctl /usr/bin/\n' >"$directory/etc/etcd-agent/between.d/upgrade"
-        chmod 0755 "$directory/etc/etcd-agent/between.d/upgrade"
+        printf '#!/bin/sh\nexec install -m 0755 /opt/etcd-3.5/etcd /opt/etcd-3.5/etcdctl /usr/bin/\n' >"$directory/etc/etcd-agent/hooks.d/upgrade"
+        chmod 0755 "$directory/etc/etcd-agent/hooks.d/upgrade"
     done
-    must ends_with 0 ctl host1 rolling-restart -y --between upgrade --reason 'etcd 3.5' && must becomes_calm &&
+    must ends_with 0 ctl host1 rolling-restart -y --hook upgrade --reason 'etcd 3.5' && must becomes_calm &&
         must ends_with 0 ctl host2 members || return 1
-    for name in "${cluster_hosts[@]}"; do rm "$(host_root "$name")/etc/etcd-agent/between.d/upgrade"; done
+    for name in "${cluster_hosts[@]}"; do rm "$(host_root "$name")/etc/etcd-agent/hooks.d/upgrade"; done
     [ "$(grep -c '3\.5\.' <<<"$said")" = "${#cluster_hosts[@]}" ] || fail "not all members run 3.5: $said"
 }

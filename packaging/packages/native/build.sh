@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Compiles the agent and etcd-agentctl into one native binary. See README.md in this directory.
 #
-#   bash packaging/native/build.sh JARS OUT     JARS: a directory with all jars; OUT: a directory to create
+#   bash packaging/packages/native/build.sh JARS OUT     JARS: a directory with all jars; OUT: a directory to create
 #
 # Takes 14 minutes of CPU time and 6 GB of memory. The result is cached until the jars, the JDK or these files change.
 set -euo pipefail

@@ -2,13 +2,13 @@
 # Measures the time and memory that the agent needs to list keys. See --help.
 set -euo pipefail
 # shellcheck source=packaging/setup.sh
-. "$(dirname "$0")/setup.sh"
-# shellcheck source=packaging/one-agent.sh
-. "$(dirname "$0")/one-agent.sh"
+. "$(dirname "$0")/../setup.sh"
+# shellcheck source=packaging/benchmarks/fixture.sh
+. "$(dirname "$0")/fixture.sh"
 
 usage() {
     cat <<'END'
-usage: bash packaging/inspect-bench.sh [--etcd DIR] [--keys N] [--file-keys N] [--rounds N]
+usage: bash packaging/benchmarks/inspect.sh [--etcd DIR] [--keys N] [--file-keys N] [--rounds N]
 
 Writes a million keys (--keys) with 100-byte values to one member. Measures listing them, with and without values,
 using etcdctl, etcd-agentctl and curl on the agent's socket; the agent's memory growth; and etcd-agentctl tables.
