@@ -47,7 +47,7 @@ stop() {
     directory=$(readlink -e -- "$1") || true
     [[ $directory = */etcd-agent-?????? && -f $directory/kept ]] ||
         die "'$1' is not the directory of a cluster started with --keep"
-    end_cluster "$directory"
+    destroy_cluster "$directory"
     echo "stopped, and removed $directory"
 }
 
@@ -57,11 +57,11 @@ start() {
     local target=$root/packaging/target
     work=$(mktemp -d "${TMPDIR:-/tmp}/etcd-agent-XXXXXX")
     work=$(cd "$work" && pwd -P)
-    trap '[ -e "$work/kept" ] || end_cluster "$work"' EXIT
+    trap '[ -e "$work/kept" ] || destroy_cluster "$work"' EXIT
     # A Unix socket path is limited to 107 characters, and the part below this directory takes 50.
     [ ${#work} -lt 57 ] || die "$work is too long for Unix socket paths: set TMPDIR to a shorter directory"
     cd "$work" || exit
-    # shellcheck disable=SC2046 # options are words
+    # shellcheck disable=SC2046 # split into options
     TMPDIR=$work ETCD_AGENT_TEST_ETCD_BIN=$etcd "$JAVA_HOME/bin/java" $(java_options) -XX:+UseSerialGC -Xmx512m \
         -XX:-UsePerfData -Djava.io.tmpdir="$work" \
         -cp "$target/classes:$target/image/lib/*:$target/quickstart-lib/*" io.etcdagent.packaging.quickstart.Quickstart \
@@ -69,16 +69,16 @@ start() {
 }
 
 # grep fails if a process exits while its environment is being read.
-processes_of() { { grep -lszF -e "TMPDIR=$1" -e "ETCD_DATA_DIR=$1/" /proc/[0-9]*/environ || true; } | cut -d / -f 3; }
+cluster_pids() { { grep -lszF -e "TMPDIR=$1" -e "ETCD_DATA_DIR=$1/" /proc/[0-9]*/environ || true; } | cut -d / -f 3; }
 
 # destroy_cluster DIRECTORY: kills all processes that have the directory in one of the variables above, and deletes it.
-end_cluster() {
+destroy_cluster() {
     local pids
     : "${1:?}"
     trap '' INT TERM HUP
     cd /
-    while pids=$(processes_of "$1") && [ -n "$pids" ]; do
-        # shellcheck disable=SC2086 # process ids are words
+    while pids=$(cluster_pids "$1") && [ -n "$pids" ]; do
+        # shellcheck disable=SC2086 # split into PIDs
         kill -KILL $pids 2>/dev/null || true
         sleep 0.05
     done

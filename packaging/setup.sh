@@ -6,16 +6,16 @@
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/etcd-agent
 
-declare -A package_of=(
+declare -A tool_packages=(
     [mvn]=maven [openssl]=openssl [curl]=curl [ps]=procps [flock]=util-linux [setsid]=util-linux
     [cc]="gcc libc6-dev" [ip]=iproute2 [debootstrap]=debootstrap [systemd-nspawn]=systemd-container
     [python3]=python3 [shellcheck]=shellcheck [unzip]=unzip [strip]=binutils [jdk-25]=openjdk-25-jdk-headless
 )
 
-say() { printf '%s\n' "$*" >&2; }
+log() { printf '%s\n' "$*" >&2; }
 
 die() {
-    say "${0##*/}: $*"
+    log "${0##*/}: $*"
     exit 1
 }
 
@@ -29,14 +29,14 @@ await() {
     done
 }
 
-have() { command -v "$1" >/dev/null 2>&1; }
+has_command() { command -v "$1" >/dev/null 2>&1; }
 
 is_debian_like() {
-    have apt-get && grep -qE '^ID(_LIKE)?=.*(debian|ubuntu)' /etc/os-release 2>/dev/null
+    has_command apt-get && grep -qE '^ID(_LIKE)?=.*(debian|ubuntu)' /etc/os-release 2>/dev/null
 }
 
 # Test hosts require root on Debian.
-hosts_can_be_made() { [ "$(id -u)" = 0 ] && [ "$(. /etc/os-release && printf '%s' "$ID")" = debian ]; }
+can_create_hosts() { [ "$(id -u)" = 0 ] && [ "$(. /etc/os-release && printf '%s' "$ID")" = debian ]; }
 
 # --- Java ----------------------------------------------------------------------------------------
 
@@ -82,7 +82,7 @@ missing_packages() {
     choose_jdk || jdk_package
     for tool in "$@"; do
         # "jdk-25" means a JDK of that version, wherever it is installed.
-        have "$tool" || [ -n "$(jdks | sed -n "s/^${tool#jdk-} //p")" ] || printf '%s\n' "${package_of[$tool]}"
+        has_command "$tool" || [ -n "$(jdks | sed -n "s/^${tool#jdk-} //p")" ] || printf '%s\n' "${tool_packages[$tool]}"
     done
 }
 
@@ -103,19 +103,19 @@ require() {
     local missing
     missing=$(missing_packages "$@" | sort -u | tr '\n' ' ')
     if [ -n "$missing" ] && is_debian_like && [ "$(id -u)" = 0 ]; then
-        say "Installing missing packages: $missing"
-        apt-get update -qq || say "apt-get update failed; using the existing package lists"
+        log "Installing missing packages: $missing"
+        apt-get update -qq || log "apt-get update failed; using the existing package lists"
         missing=$(missing_packages "$@" | sort -u | tr '\n' ' ')
-        # shellcheck disable=SC2086 # package names are words
+        # shellcheck disable=SC2086 # split into package names
         DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends $missing >&2 ||
             die "apt-get could not install: $missing"
         missing=$(missing_packages "$@" | sort -u | tr '\n' ' ')
     fi
-    [ -z "$missing" ] || die "$(how_to_get "$missing")"
+    [ -z "$missing" ] || die "$(install_hint "$missing")"
     choose_jdk
 }
 
-how_to_get() {
+install_hint() {
     printf 'missing: %s\n' "$1"
     if is_debian_like; then
         printf 'install with: sudo apt-get install %s' "$1"
@@ -147,7 +147,7 @@ etcd_directory() {
                 ;;
         esac
     done
-    is_debian_like && alone fetch_etcd "$minor" >&2 && printf '%s\n' "$cache/etcd-$minor/usr/bin"
+    is_debian_like && with_cache_lock fetch_etcd "$minor" >&2 && printf '%s\n' "$cache/etcd-$minor/usr/bin"
 }
 
 # Prints a directory with a supported etcd, preferring the installed one.
@@ -177,10 +177,10 @@ fetch_etcd() {
     # Another process may have fetched it while this one waited for the lock.
     [ -z "$(etcd_version "$cache/etcd-$1/usr/bin")" ] || return 0
     for suite in $(suites_with_etcd "$1"); do
-        say "Fetching etcd $1 from $suite"
+        log "Fetching etcd $1 from $suite"
         fetch_packages "etcd-$1" "$suite" "$1." etcd-server etcd-client && return
     done
-    build_etcd "$1" || { say "etcd $1 could not be fetched"; return 1; }
+    build_etcd "$1" || { log "etcd $1 could not be fetched"; return 1; }
 }
 
 # Builds a version that no distribution packages, if Go is installed. etcd is built as a dependency of an empty module,
@@ -189,8 +189,8 @@ build_etcd() (
     # Pinned, because the latest release is not always fully available from the module proxy.
     local minor=$1 version work
     case $minor in 3.6) version=v3.6.17 ;; 3.7) version=v3.7.4 ;; *) return 1 ;; esac
-    have go || return 1
-    say "Building etcd $minor from source"
+    has_command go || return 1
+    log "Building etcd $minor from source"
     work=$(mktemp -d "$cache/fetch.XXXXXX")
     trap 'chmod -R u+w "$work"; rm -rf "$work"' EXIT
     mkdir -p "$work/module" "$work/usr/bin"
@@ -214,24 +214,24 @@ build_etcd() (
 # Prints a directory with promtool, fetching it into the cache if necessary. Like etcd, it is not installed, because
 # Debian's prometheus package starts a service.
 promtool_directory() {
-    if have promtool; then
+    if has_command promtool; then
         dirname "$(command -v promtool)"
     else
-        is_debian_like && alone fetch_promtool >&2 && printf '%s\n' "$cache/prometheus/usr/bin"
+        is_debian_like && with_cache_lock fetch_promtool >&2 && printf '%s\n' "$cache/prometheus/usr/bin"
     fi
 }
 
 fetch_promtool() {
     [ ! -x "$cache/prometheus/usr/bin/promtool" ] || return 0
-    say "Fetching promtool"
+    log "Fetching promtool"
     fetch_packages prometheus "$(. /etc/os-release && printf '%s' "$VERSION_CODENAME")" '' prometheus ||
-        { say "promtool could not be fetched"; return 1; }
+        { log "promtool could not be fetched"; return 1; }
 }
 
 # --- Cache ---------------------------------------------------------------------------------------
 
 # with_cache_lock COMMAND…: runs the command while holding the cache lock.
-alone() {
+with_cache_lock() {
     mkdir -p "$cache"
     (flock 9 && "$@") 9>"$cache/lock"
 }
@@ -305,7 +305,7 @@ image_is_current() {
 
 # build ARGUMENT…: runs Maven with these arguments, but no tests.
 build() {
-    say "Building etcd-agent, which takes a few minutes"
+    log "Building etcd-agent, which takes a few minutes"
     (cd "$root" && mvn -B -q -T 2 -Dstyle.color=never -DskipTests -Dspotless.check.skip "$@") >&2 || die "the build failed"
     touch "$root/packaging/target/built"
 }

@@ -34,7 +34,7 @@ out=$root/target/test
 tree=$out/source
 
 # The exit status of a skipped job, as in Automake.
-nothing_run=77
+exit_skipped=77
 
 # Columns: WHEN LANE NAME MINUTES NEEDS. The jobs of a lane run sequentially, each after the jobs in NEEDS have passed.
 # MINUTES is the timeout: 1.5 times the typical duration, plus time for downloads or compilation on the first run. A
@@ -88,7 +88,7 @@ maven() { (cd "$tree" && mvn -B --no-transfer-progress -Dstyle.color=never "$@")
 
 job_fetch() {
     etcd_directory 3.5 && promtool_directory || return 1
-    hosts_can_be_made || return 0
+    can_create_hosts || return 0
     # shellcheck source=packaging/tests/hosts/base.sh
     . "$root/packaging/tests/hosts/base.sh"
     base_directory
@@ -130,14 +130,14 @@ job_debian() { on_hosts --etcd 3.4 "$@"; }
 job_all-debian() { on_hosts --all --etcd 3.4 "$@"; }
 job_kubespray() { on_hosts --etcd 3.5 --layout kubespray "$@"; }
 job_five-hosts() {
-    on_hosts_with 3.6 --layout kubespray --hosts 5 rolling_restart_under_load agents_killed_in_three_phases_of_a_rollout
+    on_hosts_with 3.6 --layout kubespray --hosts 5 rolling_restart_under_load agent_crashes_during_rollout
 }
 job_etcd-3.3() { on_hosts_with 3.3 rolling_restart_under_load; }
 job_etcd-3.7() { on_hosts_with 3.7 rolling_restart_under_load; }
 
 # on_hosts_with ETCD ARGUMENTS…: skips the job if that etcd version is unavailable. 3.3 is only in an old Debian
 # release, and building 3.6 or 3.7 requires Go.
-on_hosts_with() { if etcd_directory "$1"; then on_hosts --etcd "$@"; else return "$nothing_run"; fi; }
+on_hosts_with() { if etcd_directory "$1"; then on_hosts --etcd "$@"; else return "$exit_skipped"; fi; }
 
 job_cases() { bash "$out/packages/packaging/tests/hosts/cases.sh" "$@"; }
 
@@ -148,19 +148,19 @@ on_hosts() {
     bash "$out/packages/packaging/tests/hosts/test.sh" --limit $((minutes - 1)) "$@"
 }
 
-job_quickstart() { root=$out/packages && in_own_directory test_keep "$(etcd_directory 3.5)"; }
-job_quickstarts() { root=$out/packages && two_at_once && in_own_directory test_interrupt "$(etcd_directory 3.5)"; }
+job_quickstart() { root=$out/packages && with_temp_directory test_keep "$(etcd_directory 3.5)"; }
+job_quickstarts() { root=$out/packages && test_concurrent_runs && with_temp_directory test_interrupt "$(etcd_directory 3.5)"; }
 
 # --- Scheduler -------------------------------------------------------------------------------------
 
 run_lane() {
     local lane name minutes needs running=''
-    trap 'end_job; exit 143' TERM
+    trap 'terminate_job; exit 143' TERM
     while read -r lane name minutes needs <&3; do
         [ "$lane" = "$1" ] || { [ "$lane" = any ] && mkdir "$out/$name.taken" 2>/dev/null; } || continue
-        if [[ $needs = *root* ]] && ! hosts_can_be_made; then
+        if [[ $needs = *root* ]] && ! can_create_hosts; then
             result "$name" 'skipped: requires root on Debian' 0
-        elif have_passed "${needs//,/ }"; then
+        elif await_passed "${needs//,/ }"; then
             run_job "$name" "$minutes"
         else
             result "$name" 'not run' 0
@@ -169,7 +169,7 @@ run_lane() {
 }
 
 # await_passed NAMES: waits for these jobs, and fails unless all passed.
-have_passed() {
+await_passed() {
     local name
     for name in $1; do
         case $name in - | root) continue ;; esac
@@ -181,48 +181,48 @@ have_passed() {
 # Each job has its own process group, so that it can be killed as a whole. Processes that leave the group are found by
 # TEST_JOB in their environment.
 run_job() {
-    local begun=$SECONDS status=0
-    say "... $1, timeout $2 minutes, log: $out/$1.log"
+    local start_time=$SECONDS status=0
+    log "... $1, timeout $2 minutes, log: $out/$1.log"
     TEST_JOB=$out/$1 timeout --kill-after=60 "$2m" bash "$root/packaging/test.sh" --job "$1" \
         </dev/null >"$out/$1.log" 2>&1 &
     running=$!
     wait "$running" || status=$?
     running=
-    case $status in 124 | 137) end_what_outlives "$1" 30 ;; *) end_what_outlives "$1" ;; esac
+    case $status in 124 | 137) kill_leftovers "$1" 30 ;; *) kill_leftovers "$1" ;; esac
     case $status in
-        0) result "$1" passed $((SECONDS - begun)) ;;
-        "$nothing_run") result "$1" 'skipped: etcd unavailable' $((SECONDS - begun)) ;;
-        124 | 137) result "$1" "timed out after $2 minutes" $((SECONDS - begun)) ;;
-        *) result "$1" failed $((SECONDS - begun)) ;;
+        0) result "$1" passed $((SECONDS - start_time)) ;;
+        "$exit_skipped") result "$1" 'skipped: etcd unavailable' $((SECONDS - start_time)) ;;
+        124 | 137) result "$1" "timed out after $2 minutes" $((SECONDS - start_time)) ;;
+        *) result "$1" failed $((SECONDS - start_time)) ;;
     esac
 }
 
 # Terminates the lane's running job, if any.
-end_job() {
+terminate_job() {
     [ -n "$running" ] || return 0
     kill -TERM "$running" 2>/dev/null
     wait "$running"
-    end_what_outlives "$name" 30
+    kill_leftovers "$name" 30
 }
 
 # Written atomically, because another lane may be polling for the file.
 result() {
     printf '%s\t%d:%02d\n' "$2" $(($3 / 60)) $(($3 % 60)) >"$out/$1.new"
     mv "$out/$1.new" "$out/$1.result"
-    say "=== $1: $(tr '\t' ' ' <"$out/$1.result")"
+    log "=== $1: $(tr '\t' ' ' <"$out/$1.result")"
 }
 
 # kill_leftovers JOB [SECONDS]: kills the job's remaining processes after a grace period. etcd outlives its agent by
 # design, and test hosts take a few seconds to shut down.
-end_what_outlives() {
+kill_leftovers() {
     local process end=$((SECONDS + ${2:-0}))
-    while [ "$SECONDS" -lt "$end" ] && [ -n "$(left_of "$1")" ]; do sleep 1; done
-    for process in $(left_of "$1"); do kill -KILL "$process" 2>/dev/null; done
+    while [ "$SECONDS" -lt "$end" ] && [ -n "$(job_pids "$1")" ]; do sleep 1; done
+    for process in $(job_pids "$1"); do kill -KILL "$process" 2>/dev/null; done
 }
 
-left_of() { grep -lszxF "TEST_JOB=$out/$1" /proc/[0-9]*/environ | cut -d / -f 3; }
+job_pids() { grep -lszxF "TEST_JOB=$out/$1" /proc/[0-9]*/environ | cut -d / -f 3; }
 
-end_lanes() {
+terminate_lanes() {
     kill -TERM "${lanes[@]}" 2>/dev/null
     wait "${lanes[@]}"
 }
@@ -234,20 +234,20 @@ report() {
     printf '\n%-16s %-30s %6s  %s\n' job result min:s details
     while read -r _ name _; do
         result=$(cat "$out/$name.result" 2>/dev/null || printf 'did not finish\t-')
-        printf '%-16s %-30s %6s  %s\n' "$name" "${result%$'\t'*}" "${result#*$'\t'}" "$(summary_of "$out/$name.log")"
+        printf '%-16s %-30s %6s  %s\n' "$name" "${result%$'\t'*}" "${result#*$'\t'}" "$(job_summary "$out/$name.log")"
         case $result in
             passed*) passed=$((passed + 1)) ;;
             skipped*) [ "${CI:-}" != true ] || failed+=("$name") ;;
             *) failed+=("$name") ;;
         esac
     done <"$out/jobs"
-    for name in "${failed[@]}"; do tell_failure "$name"; done
+    for name in "${failed[@]}"; do print_failure "$name"; done
     printf '\n%s passed, %s failed\n' "$passed" "${#failed[@]}"
     [ "${#failed[@]}" = 0 ]
 }
 
 # Prints the number of tests that Maven ran, or the last log line of other jobs.
-summary_of() {
+job_summary() {
     [ -s "$1" ] || return 0
     awk '/^\[[A-Z]+\].* Tests run: [0-9]+, .*Skipped: [0-9]+ *$/ { gsub(",", ""); for (i = 1; i < NF; i++) if ($i == "run:") tests += $(i + 1) }
         { gsub(/\033\[[0-9;]*m/, "") } /[^ ]/ { last = $0 }
@@ -257,7 +257,7 @@ summary_of() {
 
 # Prints a failed job's log path, its rerun command, and an excerpt: the top of each failed test's stack trace,
 # unfinished test classes and failed host scenarios, or else the end of the log.
-tell_failure() {
+print_failure() {
     local log=$out/$1.log
     # A job that was not run has no log.
     [ -e "$log" ] || return 0
@@ -298,14 +298,14 @@ main() {
     esac
     [ $# = 0 ] || { usage >&2; exit 2; }
     require mvn openssl curl ps flock setsid python3 cc strip unzip shellcheck
-    ! hosts_can_be_made || require ip debootstrap systemd-nspawn
+    ! can_create_hosts || require ip debootstrap systemd-nspawn
     rm -rf "$out"
     mkdir -p "$tree" || die "cannot write to $out"
     copy_source
     all_jobs | awk -v when="$when" '$1 == "always" || $1 == when { print $2, $3, $4, $5 }' >"$out/jobs"
     trap 'exit 130' INT
     trap 'exit 143' TERM HUP
-    trap end_lanes EXIT
+    trap terminate_lanes EXIT
     for lane in java hosts; do
         run_lane "$lane" &
         lanes+=($!)

@@ -28,9 +28,9 @@ require mvn
 build -Ppackages package
 bash "$here/inspect.sh"
 bash "$here/control.sh"
-if hosts_can_be_made; then
+if can_create_hosts; then
     bash "$here/rollout.sh"
     bash "$here/footprint.sh"
 else
-    say "skipping the host benchmarks, which require root on Debian"
+    log "skipping the host benchmarks, which require root on Debian"
 fi

@@ -22,12 +22,12 @@ END
 
 # write_curl_config TRANSPORT URL: makes curl send all requests on one connection and print the status and latency of
 # each response.
-ask_often() {
+write_curl_config() {
     local number
     for ((number = 0; number < requests; number++)); do
         [ "$number" = 0 ] || echo next
         printf 'url = "%s"\noutput = "/dev/null"\nfail\nwrite-out = "%%{http_code} %%{time_total}\\n"\n' "$2"
-        [ "$1" = by_socket ] && printf 'unix-socket = "%s"\n' "$socket" ||
+        [ "$1" = curl_socket ] && printf 'unix-socket = "%s"\n' "$socket" ||
             printf 'cacert = "%s"\ncert = "%s"\nkey = "%s"\n' "$work/ca.pem" "$work/controller.pem" "$work/controller-key.pem"
     done >"$work/curl.conf"
 }
@@ -36,8 +36,8 @@ ask_often() {
 check_responses() { [ "$(grep -c '^200 ' "$1")" = "$requests" ] || die "$1: missing responses"; }
 
 # run_single_client NAME TRANSPORT URL: writes the latency of each request in seconds to NAME.seconds.
-one_connection() {
-    ask_often "$2" "$3"
+run_single_client() {
+    write_curl_config "$2" "$3"
     curl -sS -K "$work/curl.conf" >"$work/$1.out"
     check_responses "$work/$1.out"
     cut -d ' ' -f 2 "$work/$1.out" >"$work/$1.seconds"
@@ -46,32 +46,32 @@ one_connection() {
 # percentile NAME PERCENT: in milliseconds.
 percentile() { sort -n "$work/$1.seconds" | awk -v p="$2" '{ all[NR] = $1 } END { i = int(NR * p / 100 + 0.999); printf "%.2f", 1000 * all[i < 1 ? 1 : i] }'; }
 
-# eight_clients NAME TRANSPORT URL: prints the requests per second.
-eight_clients() {
-    local begun client jobs=()
-    ask_often "$2" "$3"
-    begun=$(now)
+# run_concurrent_clients NAME TRANSPORT URL: prints the requests per second.
+run_concurrent_clients() {
+    local start_time client jobs=()
+    write_curl_config "$2" "$3"
+    start_time=$(now)
     for client in 1 2 3 4 5 6 7 8; do
         curl -sS -K "$work/curl.conf" >"$work/$1-$client.out" &
         jobs+=($!)
     done
     wait "${jobs[@]}"
     for client in 1 2 3 4 5 6 7 8; do check_responses "$work/$1-$client.out"; done
-    awk -v n=$((8 * requests)) -v t=$(($(now) - begun)) 'BEGIN { printf "%.0f", n / (t / 1e9) }'
+    awk -v n=$((8 * requests)) -v t=$(($(now) - start_time)) 'BEGIN { printf "%.0f", n / (t / 1e9) }'
 }
 
 # measure NAME COMMAND…: appends the command's duration to NAME.seconds.
 measure() {
-    local name=$1 begun
+    local name=$1 start_time
     shift
-    begun=$(now)
+    start_time=$(now)
     "$@" >"$work/out" 2>&1 || die "$*: $(cat "$work/out")"
-    echo "$(($(now) - begun))" | awk '{ printf "%.6f\n", $1 / 1e9 }' >>"$work/$name.seconds"
+    echo "$(($(now) - start_time))" | awk '{ printf "%.6f\n", $1 / 1e9 }' >>"$work/$name.seconds"
     grep -qw 'healthy' "$work/out" || die "$*: $(cat "$work/out")"
 }
 
 ctl_health() { ctl health; }
-api_health() { by_socket 'http://localhost/v1/health?fresh=true'; }
+api_health() { curl_socket 'http://localhost/v1/health?fresh=true'; }
 
 row() { printf '  %-46s p50 %6s ms   p99 %6s ms\n' "$2" "$(percentile "$1" 50)" "$(percentile "$1" 99)"; }
 
@@ -89,14 +89,14 @@ control_bench() {
     start_members 3
     start_agent
     echo "GET /v1/health, $requests times on one connection:"
-    one_connection socket by_socket http://localhost/v1/health
-    one_connection tls by_tls "https://127.0.0.1:$port/v1/health"
+    run_single_client socket curl_socket http://localhost/v1/health
+    run_single_client tls curl_tls "https://127.0.0.1:$port/v1/health"
     row socket 'Unix socket'
     row tls 'mutual TLS'
     processors=$(taskset -acp 0 "$agent" | sed -n '1s/.*: //p')
     echo "eight concurrent clients, agent pinned to one CPU:"
-    printf '  %-46s %6s requests per second\n' 'Unix socket' "$(eight_clients many-socket by_socket http://localhost/v1/health)"
-    printf '  %-46s %6s requests per second\n' 'mutual TLS' "$(eight_clients many-tls by_tls "https://127.0.0.1:$port/v1/health")"
+    printf '  %-46s %6s requests per second\n' 'Unix socket' "$(run_concurrent_clients many-socket curl_socket http://localhost/v1/health)"
+    printf '  %-46s %6s requests per second\n' 'mutual TLS' "$(run_concurrent_clients many-tls curl_tls "https://127.0.0.1:$port/v1/health")"
     taskset -acp "$processors" "$agent" >/dev/null
     for ((round = 0; round < rounds; round++)); do
         measure etcdctl etcdctl_health

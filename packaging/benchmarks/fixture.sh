@@ -11,13 +11,13 @@ setup_fixture() {
     [ -x "$agent_program" ] || die "no package in packaging/target; build it with: mvn -DskipTests -Ppackages package"
     pids=()
     work=$(mktemp -d)
-    trap end_all EXIT
+    trap teardown_fixture EXIT
     port=${API_PORT:-32579}
     socket=$work/agent.sock
-    make_certificates
+    create_certificates
 }
 
-end_all() {
+teardown_fixture() {
     local pid
     for pid in "${pids[@]}"; do
         kill "$pid" 2>/dev/null || true
@@ -27,7 +27,7 @@ end_all() {
 }
 
 # Python 3.13 and later reject a CA without keyUsage and certificates without an authority key identifier.
-make_certificates() {
+create_certificates() {
     openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -days 2 -subj /CN=bench-ca \
         -addext keyUsage=critical,keyCertSign -keyout "$work/ca-key.pem" -out "$work/ca.pem" 2>/dev/null
     sign server 'subjectAltName=IP:127.0.0.1'
@@ -90,14 +90,14 @@ start_agent() {
         MALLOC_ARENA_MAX=1 "$agent_program" >"$work/agent.log" 2>&1 &
     agent=$!
     pids+=("$agent")
-    await 60 says_healthy ask_socket /v1/health || die "the agent is not responding: $work/agent.log"
-    await 60 says_healthy ask_tls /v1/health || die "the agent is not responding over TLS: $work/agent.log"
+    await 60 reports_healthy get_socket /v1/health || die "the agent is not responding: $work/agent.log"
+    await 60 reports_healthy get_tls /v1/health || die "the agent is not responding over TLS: $work/agent.log"
 }
 
-by_socket() { curl -fsS --unix-socket "$socket" "$@"; }
-by_tls() { curl -fsS --cacert "$work/ca.pem" --cert "$work/controller.pem" --key "$work/controller-key.pem" "$@"; }
-ask_socket() { by_socket "http://localhost$1"; }
-ask_tls() { by_tls "https://127.0.0.1:$port$1"; }
+curl_socket() { curl -fsS --unix-socket "$socket" "$@"; }
+curl_tls() { curl -fsS --cacert "$work/ca.pem" --cert "$work/controller.pem" --key "$work/controller-key.pem" "$@"; }
+get_socket() { curl_socket "http://localhost$1"; }
+get_tls() { curl_tls "https://127.0.0.1:$port$1"; }
 ctl() { "$ctl_program" --socket "$socket" "$@"; }
 now() { date +%s%N; }
-says_healthy() { "$@" 2>/dev/null | grep -q '"verdict":"healthy"'; }
+reports_healthy() { "$@" 2>/dev/null | grep -q '"verdict":"healthy"'; }

@@ -23,7 +23,7 @@ END
 memory() {
     local name
     for name in "${cluster_hosts[@]}"; do
-        on "$name" sh -c "awk '/^$2:/ { print \$2 / 1024 }' /proc/\$(systemctl show -P MainPID $1)/smaps_rollup"
+        on_host "$name" sh -c "awk '/^$2:/ { print \$2 / 1024 }' /proc/\$(systemctl show -P MainPID $1)/smaps_rollup"
     done | median
 }
 
@@ -34,20 +34,20 @@ memory_rows() {
 }
 
 # Prints the unit's CPU time in nanoseconds, including child processes (systemctl, journalctl).
-cpu_nanos() { on "$1" systemctl show -P CPUUsageNSec "$2"; }
+cpu_nanos() { on_host "$1" systemctl show -P CPUUsageNSec "$2"; }
 
 # Prints the time from exec to READY=1 in ms, as the median of five starts.
-ready_after() {
+startup_time() {
     for _ in 1 2 3 4 5; do
-        on host1 systemctl restart "$1" || return 1
-        on host1 systemctl show -P ExecMainStartTimestampMonotonic -P ActiveEnterTimestampMonotonic "$1" |
+        on_host host1 systemctl restart "$1" || return 1
+        on_host host1 systemctl show -P ExecMainStartTimestampMonotonic -P ActiveEnterTimestampMonotonic "$1" |
             awk 'NR == 1 { a = $1 } NR == 2 { b = $1 } END { print (b > a ? b - a : a - b) / 1000 }'
     done | median
 }
 
 # wall_time COMMAND: prints the median duration of eleven runs in ms.
-wall() {
-    on host1 bash -c "for i in 1 2 3 4 5 6 7 8 9 10 11; do s=\$(date +%s%N); $1 >/dev/null 2>&1; e=\$(date +%s%N); echo \$(((e - s) / 1000000)); done" |
+wall_time() {
+    on_host host1 bash -c "for i in 1 2 3 4 5 6 7 8 9 10 11; do s=\$(date +%s%N); $1 >/dev/null 2>&1; e=\$(date +%s%N); echo \$(((e - s) / 1000000)); done" |
         median
 }
 
@@ -61,37 +61,37 @@ row() {
 etcdctl_health='ETCDCTL_API=3 etcdctl --endpoints https://127.0.0.1:2379 --cacert /etc/ssl/etcd/ssl/ca.pem --cert /etc/ssl/etcd/ssl/member-host1.pem --key /etc/ssl/etcd/ssl/member-host1-key.pem endpoint health'
 
 main() {
-    local idle=600 package='' begun agent etcd health
+    local idle=600 package='' start_time agent etcd health
     while [ $# -gt 0 ]; do
         case $1 in
             --help | -h) usage; exit 0 ;;
             --idle) idle=${2:-}; [ "$idle" -ge 1 ] 2>/dev/null || die "--idle needs a number of seconds"; shift 2 ;;
-            --package) package=${2:-}; [ -r "$given" ] || die "--package needs a file"; shift 2 ;;
+            --package) package=${2:-}; [ -r "$package" ] || die "--package needs a file"; shift 2 ;;
             *) usage >&2; exit 2 ;;
         esac
     done
-    stage 3.4 debian 3
+    setup_cluster 3.4 debian 3
     agent_package=${package:-$agent_package}
-    scenario_install_and_it_works || die "the package does not work"
-    say "idle for $idle s"
-    begun=$SECONDS
+    scenario_install || die "the package does not work"
+    log "idle for $idle s"
+    start_time=$SECONDS
     agent=$(cpu_nanos host1 etcd-agent)
     etcd=$(cpu_nanos host1 etcd)
     sleep "$idle"
-    agent=$(awk -v n="$(($(cpu_nanos host1 etcd-agent) - agent))" -v s="$((SECONDS - begun))" 'BEGIN { printf "%.2f", n / s / 1e7 }')
-    etcd=$(awk -v n="$(($(cpu_nanos host1 etcd) - etcd))" -v s="$((SECONDS - begun))" 'BEGIN { printf "%.2f", n / s / 1e7 }')
+    agent=$(awk -v n="$(($(cpu_nanos host1 etcd-agent) - agent))" -v s="$((SECONDS - start_time))" 'BEGIN { printf "%.2f", n / s / 1e7 }')
+    etcd=$(awk -v n="$(($(cpu_nanos host1 etcd) - etcd))" -v s="$((SECONDS - start_time))" 'BEGIN { printf "%.2f", n / s / 1e7 }')
     row "idle CPU, percent of one core" "$agent" % 0.2 "etcd $etcd %"
     memory_rows 'after idling'
     ctl host1 rolling-restart -y >/dev/null || die "the rolling restart failed"
     memory_rows 'after a rolling restart'
-    row "exec to READY" "$(ready_after etcd-agent)" ms 100 ""
-    await 60 calm || die "the cluster is not healthy and idle after the agent restarts: $said"
-    health=$(wall "$etcdctl_health")
-    row "etcd-agentctl health" "$(wall 'etcd-agentctl health')" ms "$health" "etcdctl endpoint health $health ms"
+    row "exec to READY" "$(startup_time etcd-agent)" ms 100 ""
+    await 60 cluster_is_idle || die "the cluster is not healthy and idle after the agent restarts: $output"
+    health=$(wall_time "$etcdctl_health")
+    row "etcd-agentctl health" "$(wall_time 'etcd-agentctl health')" ms "$health" "etcdctl endpoint health $health ms"
     row "package" "$(awk -v b="$(stat -c %s "$agent_package")" 'BEGIN { printf "%.1f", b / 1e6 }')" MB 14 ""
     # shellcheck disable=SC2016 # expanded by dpkg-query
-    row "installed" "$(on host1 dpkg-query -W -f '${Installed-Size}' etcd-agent | awk '{ printf "%.1f", $1 / 1024 }')" MiB '' \
-        "etcd-server $(on host1 dpkg-query -W -f '${Installed-Size}' etcd-server | awk '{ printf "%.1f", $1 / 1024 }') MiB"
+    row "installed" "$(on_host host1 dpkg-query -W -f '${Installed-Size}' etcd-agent | awk '{ printf "%.1f", $1 / 1024 }')" MiB '' \
+        "etcd-server $(on_host host1 dpkg-query -W -f '${Installed-Size}' etcd-server | awk '{ printf "%.1f", $1 / 1024 }') MiB"
 }
 
 main "$@"

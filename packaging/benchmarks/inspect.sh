@@ -44,14 +44,14 @@ for start in range(0, count, 100):
 END
 }
 
-list_by_etcdctl() { etcdctl --command-timeout=120s get --prefix /inspect/ "$@"; }
+list_with_etcdctl() { etcdctl --command-timeout=120s get --prefix /inspect/ "$@"; }
 
-agents_curl() { ask_socket "/v1/keys?prefix=%2Finspect%2F$1"; }
+list_with_curl() { get_socket "/v1/keys?prefix=%2Finspect%2F$1"; }
 
 kib() { awk -v field="$1:" '$1 == field { print $2 }' "/proc/$agent/status"; }
 
 # Samples the RSS, because the kernel's high-water mark would reflect the agent's startup.
-watch_memory() {
+sample_memory() {
     while kib VmRSS >>"$work/rss.kib"; do
         sleep 0.05
     done
@@ -60,11 +60,11 @@ watch_memory() {
 # measure NAME COMMAND…: appends the command's duration to NAME.ms, and prints the number of output lines that match
 # $expected.
 measure() {
-    local name=$1 begun
+    local name=$1 start_time
     shift
-    begun=$(now)
+    start_time=$(now)
     "$@" >"$work/out"
-    echo $((($(now) - begun) / 1000000)) >>"$work/$name.ms"
+    echo $((($(now) - start_time) / 1000000)) >>"$work/$name.ms"
     grep -c "${expected}" "$work/out" || true
 }
 
@@ -82,25 +82,25 @@ check_count() { [ "$1" = "$keys" ] || die "$2 listed $1 of $keys keys"; }
 
 inspect_bench() {
     local round before watcher
-    say "Writing $keys keys"
+    log "Writing $keys keys"
     start_members 1 --quota-backend-bytes=8000000000
     load_keys /inspect/ "$keys" 100
     start_agent
     for ((round = 0; round < rounds; round++)); do
         expected='^/inspect/'
-        check_count "$(measure etcdctl-keys list_by_etcdctl --keys-only)" 'etcdctl get --keys-only'
-        check_count "$(measure etcdctl-values list_by_etcdctl)" 'etcdctl get'
+        check_count "$(measure etcdctl-keys list_with_etcdctl --keys-only)" 'etcdctl get --keys-only'
+        check_count "$(measure etcdctl-values list_with_etcdctl)" 'etcdctl get'
         before=$(kib VmRSS)
-        watch_memory &
+        sample_memory &
         watcher=$!
         pids+=("$watcher")
         expected='/inspect/'
         check_count "$(measure ctl-keys ctl keys /inspect/)" 'etcd-agentctl keys'
         check_count "$(measure ctl-keys-only ctl keys --keys-only /inspect/)" 'etcd-agentctl keys --keys-only'
         expected='"key":'
-        check_count "$(measure curl-keys agents_curl '')" 'curl'
-        check_count "$(measure curl-keys-only agents_curl '&keysOnly=true')" 'curl with keysOnly'
-        check_count "$(measure curl-values agents_curl '&valueBytes=1000')" 'curl with values'
+        check_count "$(measure curl-keys list_with_curl '')" 'curl'
+        check_count "$(measure curl-keys-only list_with_curl '&keysOnly=true')" 'curl with keysOnly'
+        check_count "$(measure curl-values list_with_curl '&valueBytes=1000')" 'curl with values'
         kill "$watcher"
         echo $(($(sort -n "$work/rss.kib" | tail -n 1) - before)) >>"$work/growth.kib"
         rm "$work/rss.kib"
@@ -123,7 +123,7 @@ inspect_bench() {
 
 file_bench() {
     local round file=$work/m1/member/snap/db
-    say "Writing $file_keys more keys"
+    log "Writing $file_keys more keys"
     load_keys /payload/ "$file_keys" 1000
     kill "${pids[0]}"
     wait "${pids[0]}" || true

@@ -25,17 +25,17 @@ A missed target does not fail the benchmark. Lost writes, a failed recovery or a
 END
 }
 
-leg_rollout() { ctl host1 rolling-restart -y --settle 0 --reason 'benchmark' >"$hosts_work/leg.out" 2>&1; }
+variant_rollout() { ctl host1 rolling-restart -y --settle 0 --reason 'benchmark' >"$hosts_work/variant.out" 2>&1; }
 
-leg_idle() { sleep "$last_rollout"; }
+variant_idle() { sleep "$last_rollout"; }
 
-leg_loop() {
+variant_loop() {
     local name
     for name in "${cluster_hosts[@]}"; do
-        # shellcheck disable=SC2016 # for the host's shell
-        on "$name" env ETCDCTL_API=3 sh -c 'systemctl stop etcd && systemctl start etcd || exit 1
+        # shellcheck disable=SC2016 # expanded on the test host
+        on_host "$name" env ETCDCTL_API=3 sh -c 'systemctl stop etcd && systemctl start etcd || exit 1
             until etcdctl --endpoints "https://$1:2379" --cacert "$3/ca.pem" --cert "$3/member-$2.pem" --key "$3/member-$2-key.pem" \
-                endpoint health; do :; done' sh "$(host_address "$name")" "$name" /etc/ssl/etcd/ssl >"$hosts_work/leg.out" 2>&1 || return 1
+                endpoint health; do :; done' sh "$(host_address "$name")" "$name" /etc/ssl/etcd/ssl >"$hosts_work/variant.out" 2>&1 || return 1
     done
 }
 
@@ -43,53 +43,53 @@ seconds_since() { awk -v from="$1" -v now="$EPOCHREALTIME" 'BEGIN { printf "%.2f
 
 # measure VARIANT: appends "SECONDS STALL-MS SECONDS-DOWN" to the variant's results.
 measure() {
-    local begun duration stall down
-    await 120 calm || die "the cluster is not healthy and idle: $(ctl host1 health 2>&1)"
-    watch_report || die "the observer is not running"
-    begun=$EPOCHREALTIME
-    "leg_$1" || die "$1 failed: $(cat "$hosts_work/leg.out")"
-    duration=$(seconds_since "$begun")
+    local start_time duration stall down
+    await 120 cluster_is_idle || die "the cluster is not healthy and idle: $(ctl host1 health 2>&1)"
+    collect_report || die "the observer is not running"
+    start_time=$EPOCHREALTIME
+    "variant_$1" || die "$1 failed: $(cat "$hosts_work/variant.out")"
+    duration=$(seconds_since "$start_time")
     [ "$1" != rollout ] || last_rollout=$duration
-    watch_report || die "the observer is not running"
-    grep -qx 'lost 0' <<<"$watched" || { lost=1; say "$watched"; }
-    stall=$(sed -n 's/^stall \([0-9]*\) ms$/\1/p' <<<"$watched")
-    down=$(awk '/^down / { sum += $7 - $4 } END { printf "%.2f", sum }' <<<"$watched")
+    collect_report || die "the observer is not running"
+    grep -qx 'lost 0' <<<"$report" || { lost=1; log "$report"; }
+    stall=$(sed -n 's/^stall \([0-9]*\) ms$/\1/p' <<<"$report")
+    down=$(awk '/^down / { sum += $7 - $4 } END { printf "%.2f", sum }' <<<"$report")
     printf '%s %s %s\n' "$duration" "$stall" "$down" >>"$hosts_work/results-$1"
     printf '%-10s %7s s   longest stall %5s ms   members down %6s s\n' "$1" "$duration" "$stall" "$down"
 }
 
 recover() {
-    local broken begun duration
-    await 120 calm || die "the cluster is not healthy and idle: $said"
+    local broken start_time duration
+    await 120 cluster_is_idle || die "the cluster is not healthy and idle: $output"
     broken=$(first_follower)
     roll_back "$broken" || die "cannot roll back the disk"
-    begun=$EPOCHREALTIME
-    ctl "$broken" recover -y --settle 0 --reason 'benchmark' >"$hosts_work/leg.out" 2>&1 || die "the recovery failed: $(cat "$hosts_work/leg.out")"
-    duration=$(seconds_since "$begun")
-    { is_whole "$broken" && hashes_are_equal; } || die "$broken is unhealthy or has different data"
+    start_time=$EPOCHREALTIME
+    ctl "$broken" recover -y --settle 0 --reason 'benchmark' >"$hosts_work/variant.out" 2>&1 || die "the recovery failed: $(cat "$hosts_work/variant.out")"
+    duration=$(seconds_since "$start_time")
+    { is_healthy_voter "$broken" && hashes_are_equal; } || die "$broken is unhealthy or has different data"
     # Otherwise the old data would fill the hosts' tmpfs.
-    # shellcheck disable=SC2016 # for the host's shell
-    on "$broken" sh -c 'rm -rf "$1"/member.removed-*; find /var/lib/etcd-agent -name "*.db" -delete' sh "$(data_directory)"
+    # shellcheck disable=SC2016 # expanded on the test host
+    on_host "$broken" sh -c 'rm -rf "$1"/member.removed-*; find /var/lib/etcd-agent -name "*.db" -delete' sh "$(data_directory)"
     printf '%s\n' "$duration" >>"$hosts_work/results-recover"
     printf '%-10s %7s s   %s\n' recover "$duration" "$broken"
 }
 
 # median_result VARIANT COLUMN: prints the median over all rounds.
-figure() { awk -v column="$2" '{ print $column }' "$hosts_work/results-$1" | median; }
+median_result() { awk -v column="$2" '{ print $column }' "$hosts_work/results-$1" | median; }
 
 table() {
-    local leg
+    local variant
     printf '\n%-14s %10s %16s %16s\n' "median of $1" duration 'longest stall' 'members down'
-    for leg in rollout idle loop; do
-        printf '%-14s %8s s %13s ms %14s s\n' "$leg" "$(figure $leg 1)" "$(figure $leg 2)" "$(figure $leg 3)"
+    for variant in rollout idle loop; do
+        printf '%-14s %8s s %13s ms %14s s\n' "$variant" "$(median_result $variant 1)" "$(median_result $variant 2)" "$(median_result $variant 3)"
     done
-    print_ratio 'time, rollout vs. shell loop' "$(figure rollout 1)" "$(figure loop 1)" 1
-    print_ratio 'longest stall, rollout vs. idle' "$(figure rollout 2)" "$(figure idle 2)" 2
-    print_ratio 'longest stall, rollout vs. shell loop' "$(figure rollout 2)" "$(figure loop 2)" 0.5
+    print_ratio 'time, rollout vs. shell loop' "$(median_result rollout 1)" "$(median_result loop 1)" 1
+    print_ratio 'longest stall, rollout vs. idle' "$(median_result rollout 2)" "$(median_result idle 2)" 2
+    print_ratio 'longest stall, rollout vs. shell loop' "$(median_result rollout 2)" "$(median_result loop 2)" 0.5
 }
 
 main() {
-    local rounds=7 round legs leg
+    local rounds=7 round variants variant
     while [ $# -gt 0 ]; do
         case $1 in
             --help | -h) usage; exit 0 ;;
@@ -97,21 +97,21 @@ main() {
             *) usage >&2; exit 2 ;;
         esac
     done
-    stage 3.4 debian 3
-    scenario_install_and_it_works || die "the package does not work"
-    watch_start || die "cannot start the observer"
+    setup_cluster 3.4 debian 3
+    scenario_install || die "the package does not work"
+    start_observer || die "cannot start the observer"
     lost=0
     # Warm-up: the first rollout after the installation is slower.
-    leg_rollout || die "the rollout failed: $(cat "$hosts_work/leg.out")"
+    variant_rollout || die "the rollout failed: $(cat "$hosts_work/variant.out")"
     for ((round = 1; round <= rounds; round++)); do
-        legs=(rollout idle loop)
-        [ $((round % 2)) = 1 ] || legs=(loop rollout idle)
-        for leg in "${legs[@]}"; do measure "$leg"; done
+        variants=(rollout idle loop)
+        [ $((round % 2)) = 1 ] || variants=(loop rollout idle)
+        for variant in "${variants[@]}"; do measure "$variant"; done
     done
     table "$rounds"
     for ((round = 1; round <= rounds; round++)); do recover; done
-    { watch_report && grep -qx 'lost 0' <<<"$watched"; } || lost=1
-    printf 'median of %s, recover %s s\n' "$rounds" "$(figure recover 1)"
+    { collect_report && grep -qx 'lost 0' <<<"$report"; } || lost=1
+    printf 'median of %s, recover %s s\n' "$rounds" "$(median_result recover 1)"
     [ "$lost" = 0 ]
 }
 

@@ -2,13 +2,13 @@
 # Quickstart tests. Sourced by test.sh, after setup.sh. Each test prints its failures and returns a status.
 # shellcheck disable=SC2154
 
-last_line='^rolling restart: 3/3 members restarted, [1-9][0-9]* acknowledged writes, 0 lost, longest write stall [0-9]+ ms$'
+summary_pattern='^rolling restart: 3/3 members restarted, [1-9][0-9]* acknowledged writes, 0 lost, longest write stall [0-9]+ ms$'
 
 # with_temp_directory COMMAND…: runs the command with a new temporary directory as its first argument.
-in_own_directory() {
+with_temp_directory() {
     local directory status
     directory=$(mktemp -d /tmp/check.XXXXXX) || return 1
-    say "--- ${*:1}"
+    log "--- ${*:1}"
     "$1" "$directory" "${@:2}"
     status=$?
     rm -rf "$directory"
@@ -29,19 +29,19 @@ test_keep() {
     local directory=$1 etcd=$2 cluster status=0
     quickstart "$directory" --etcd "$etcd" --keep >"$directory/out" 2>&1 || status=1
     cat "$directory/out" >&2
-    grep -qE "$last_line" "$directory/out" || { say "the summary line is missing"; status=1; }
+    grep -qE "$summary_pattern" "$directory/out" || { log "the summary line is missing"; status=1; }
     cluster=$(sed -n 's/.*quickstart.sh --stop //p' "$directory/out")
     [ -n "$cluster" ] || return 1
-    kept_cluster_answers "$directory/out" || status=1
+    run_printed_commands "$directory/out" || status=1
     quickstart "$directory" --etcd "$etcd" --stop "$cluster" || status=1
-    nothing_left "$directory" && return "$status"
+    assert_clean "$directory" && return "$status"
 }
 
 # run_printed_commands FILE: runs the commands that the quickstart printed: one per agent, one curl and one etcdctl.
-kept_cluster_answers() {
+run_printed_commands() {
     local command commands
     mapfile -t commands < <(grep -E '^  (/.*etcd-agentctl|curl|ETCDCTL_API=3) ' "$1")
-    [ "${#commands[@]}" = 5 ] || { say "the usage commands are missing"; return 1; }
+    [ "${#commands[@]}" = 5 ] || { log "the usage commands are missing"; return 1; }
     for command in "${commands[@]}"; do bash -c "$command" >&2 || return 1; done
 }
 
@@ -60,33 +60,33 @@ test_interrupt() {
     kill -INT -- "-$job"
     wait "$job"
     status=$?
-    [ "$status" != 0 ] || { say "the interrupted quickstart exited with 0"; failed=1; }
-    nothing_left "$directory" && [ "$failed" = 0 ]
+    [ "$status" != 0 ] || { log "the interrupted quickstart exited with 0"; failed=1; }
+    assert_clean "$directory" && [ "$failed" = 0 ]
 }
 
 # Two concurrent quickstarts with different etcd versions do not interfere.
-two_at_once() {
+test_concurrent_runs() {
     local pid status=0
-    in_own_directory test_keep "$(etcd_directory 3.4)" &
+    with_temp_directory test_keep "$(etcd_directory 3.4)" &
     pid=$!
-    in_own_directory test_keep "$(etcd_directory 3.5)" || status=1
+    with_temp_directory test_keep "$(etcd_directory 3.5)" || status=1
     wait "$pid" || status=1
     return "$status"
 }
 
 # assert_clean DIRECTORY: fails if a file or process remains. All quickstart processes have the directory in their
 # environment.
-nothing_left() {
+assert_clean() {
     # Processes may take a moment to exit.
-    if ! await 30 no_process_of "$1/tmp"; then
+    if ! await 30 no_processes_match "$1/tmp"; then
         grep -alsF "$1/tmp" /proc/[0-9]*/environ >&2
-        say "the processes listed above are still running"
+        log "the processes listed above are still running"
         return 1
     fi
     if [ -n "$(ls -A "$1/tmp")" ]; then
-        say "left behind: $(find "$1/tmp")"
+        log "left behind: $(find "$1/tmp")"
         return 1
     fi
 }
 
-no_process_of() { ! grep -aqsF "$1" /proc/[0-9]*/environ; }
+no_processes_match() { ! grep -aqsF "$1" /proc/[0-9]*/environ; }

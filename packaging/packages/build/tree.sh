@@ -167,7 +167,7 @@ main() {
     find "$tree" -exec touch -h -d "$time" {} +
     find "$tree" -type d -exec chmod 0755 {} +
     tar --sort=name --format=gnu --owner=0 --group=0 --numeric-owner --mtime="$time" -C "$tree" -cf "$work/tree.tar" ./etc ./usr
-    say "package tree: $(du -sm "$tree" | cut -f1) MB"
+    log "package tree: $(du -sm "$tree" | cut -f1) MB"
 }
 
 main

@@ -17,7 +17,7 @@ jdk_version=25
 # The JDK's native libraries that the binary links against. They are installed next to it.
 jdk_libraries=(java net nio zip extnet management management_ext)
 # Libraries that only the builder requires.
-more_libraries=(prefs verify)
+builder_libraries=(prefs verify)
 
 main() {
     [ $# = 2 ] || { sed -n '2,6s/^# \{0,1\}//p' "$0" >&2; exit 2; }
@@ -29,7 +29,7 @@ main() {
     [ -n "$jdk" ] || die "JDK $jdk_version is required to build the native binary (Debian 13: openjdk-$jdk_version-jdk-headless; or Temurin)"
     require mvn cc strip unzip
     local cached
-    cached=$cache/native/$(what_goes_in | sha256sum | cut -c 1-32)
+    cached=$cache/native/$(build_inputs | sha256sum | cut -c 1-32)
     if [ ! -d "$cached" ]; then
         mkdir -p "$cache/native"
         (
@@ -43,7 +43,7 @@ main() {
 }
 
 # Prints all inputs of the build, for the cache key.
-what_goes_in() {
+build_inputs() {
     (cd "$jars" && sha256sum -- *.jar)
     (cd "$here" && sha256sum -- build.sh *.java *.c include/*)
     cat "$jdk/release"
@@ -54,15 +54,15 @@ compile() {
     work=$(mktemp -d "$cache/native/work.XXXXXX")
     trap 'rm -rf "$work"' EXIT
     mkdir -p "$work"/{builder,c,tmp,classes,patch,out}
-    say "Compiling the native binary, which takes several minutes; log: $work/log"
+    log "Compiling the native binary, which takes several minutes; log: $work/log"
     # In the background, because bash ignores "set -e" in a command before "||".
     (
         fetch_builder
         builder_options >"$work/builder.options"
-        stand_in_for_the_jvm
-        put_java_together
+        build_jvm_stubs
+        compile_java
         run_builder
-        check_program
+        check_binary
     ) >"$work/log" 2>&1 &
     wait $! || { tail -n 40 "$work/log" >&2; die "the native build failed"; }
     strip "$work/out/etcd-agent"
@@ -121,7 +121,7 @@ builder_options() {
 
 # GraalVM has static versions of the JDK's native libraries. Other JDKs have only shared libraries, which call into
 # libjvm.so. These are shipped unchanged, together with a stub libjvm.so.
-stand_in_for_the_jvm() {
+build_jvm_stubs() {
     local cpu library libraries=$work/c
     for library in "${jdk_libraries[@]}"; do cp "$jdk/lib/lib$library.so" "$work/out"; done
     {
@@ -146,13 +146,13 @@ stand_in_for_the_jvm() {
     ar rcs "$libraries/liblibchelper.a" "$libraries/image.o"
     # Empty, because liblibchelper.a has all functions.
     ar rcs "$libraries/libjvm.a"
-    for library in "${jdk_libraries[@]}" "${more_libraries[@]}"; do
+    for library in "${jdk_libraries[@]}" "${builder_libraries[@]}"; do
         cc -O2 -fPIC -I"$jdk/include" -I"$jdk/include/linux" -DLIBRARY="$library" -c "$here/onload.c" -o "$libraries/$library.o"
         ar rcs "$libraries/lib$library.a" "$libraries/$library.o"
     done
 }
 
-put_java_together() {
+compile_java() {
     # Ship Netty's native library next to the binary. From a jar, it would have to be extracted at every start.
     unzip -q -o -j "$jars"/netty-transport-native-epoll-*-linux-x86_64.jar 'META-INF/native/*.so' -d "$work/out"
     strip --strip-unneeded "$work"/out/libnetty*.so
@@ -166,26 +166,26 @@ run_builder() {
     linked=("-H:NativeLinkerOption=-Wl,-rpath,\$ORIGIN" "-H:NativeLinkerOption=$work/out/libjvm.so")
     for library in "${jdk_libraries[@]}"; do linked+=("-H:NativeLinkerOption=$work/out/lib$library.so"); done
     # The JDK's patch release may differ from the builder's.
-    # shellcheck disable=SC2046 # options are words
+    # shellcheck disable=SC2046 # split into options
     JVMCI_VERSION_CHECK=ignore "$jdk/bin/java" @"$work/builder.options" \
         --module org.graalvm.nativeimage.builder/com.oracle.svm.hosted.NativeImageGeneratorRunner \
         -imagecp "$work/classes:$class_path" -H:Class=Program -H:Name=etcd-agent -H:Path="$work/out" -H:TempDirectory="$work/tmp" \
         -H:CLibraryPath="$work/c,$here" -H:ImageBuildID=00000000-0000-4000-8000-000000000000 \
         -H:FallbackThreshold=0 -H:+UnlockExperimentalVMOptions "${linked[@]}" \
         -H:Features="Program\$Reflection" -H:Optimize=s -H:MicroArchitecture=compatibility -H:-UseContainerSupport -H:-ParseRuntimeOptions \
-        -H:EnableMonitoringFeatures=threaddump -R:+ExitOnOutOfMemoryError $(options_of_libraries)
+        -H:EnableMonitoringFeatures=threaddump -R:+ExitOnOutOfMemoryError $(library_options)
 }
 
 # The completion script lists every command and option. picocli finds them by reflection, and a native binary silently
 # omits unregistered ones.
-check_program() {
+check_binary() {
     ln -s etcd-agent "$work/out/etcd-agentctl"
     diff <("$work/out/etcd-agentctl" completion) <("$jdk/bin/java" -cp "$class_path" io.etcdagent.ctl.Main completion)
 }
 
 # Translates the jars' META-INF/native-image settings into builder options. Classes are initialized at run time, so
 # that they see the host's settings, except for individual classes that require build-time initialization.
-options_of_libraries() {
+library_options() {
     local jar file
     for jar in ${class_path//:/ }; do
         for file in $(unzip -Z1 "$jar" 'META-INF/native-image/*' 2>/dev/null); do

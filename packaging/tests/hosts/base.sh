@@ -4,46 +4,46 @@
 # shellcheck disable=SC2154 # setup.sh sets $cache
 
 # Increment this when the code below changes, to invalidate cached images.
-base_edition=3
+base_version=3
 
 base_packages=systemd,systemd-sysv,dbus,iproute2,etcd-server,etcd-client,ca-certificates,procps,libpam-systemd
 
 # base_directory: prints the directory of the base image, building it if necessary.
 base_directory() {
-    local directory=$cache/hosts/bookworm-$base_edition
+    local directory=$cache/hosts/bookworm-$base_version
     mkdir -p "$cache/hosts"
     (
         flock 9
-        [ -d "$directory" ] || make_base "$directory"
+        [ -d "$directory" ] || build_base "$directory"
     ) 9>"$cache/hosts/lock" >&2 || return 1
     printf '%s\n' "$directory"
 }
 
 # Builds in a temporary directory and renames it, so that a cached image is always complete.
-make_base() (
+build_base() (
     local work mirror
     work=$(mktemp -d "$cache/hosts/build.XXXXXX")
     trap 'rm -rf --one-file-system "$work"' EXIT
     mirror=$(private_sources bookworm | awk '{ for (i = 2; i <= NF; i++) if ($i ~ /^[a-z]+:\/\//) { print $i; exit } }')
     [ -n "$mirror" ] || return 1
-    say "Building the base image of the test hosts (Debian 12)"
+    log "Building the base image of the test hosts (Debian 12)"
     debootstrap --variant=minbase --include="$base_packages" bookworm "$work/root" "$mirror" >"$work/log" 2>&1 ||
         { tail -n 20 "$work/log" >&2; return 1; }
     # polkitd is installed separately, because logind must be configured first.
-    in_base "$work/root" apt-get install -y -qq --no-install-recommends polkitd >"$work/log" 2>&1 ||
+    run_in_base "$work/root" apt-get install -y -qq --no-install-recommends polkitd >"$work/log" 2>&1 ||
         { tail -n 20 "$work/log" >&2; return 1; }
     # Each host creates its own cluster, machine ID and keys.
-    in_base "$work/root" systemctl disable -q etcd
-    rm -rf "$work/root/var/lib/etcd" && install -d -o "$(in_base "$work/root" id -u etcd)" \
-        -g "$(in_base "$work/root" id -g etcd)" -m 0700 "$work/root/var/lib/etcd"
+    run_in_base "$work/root" systemctl disable -q etcd
+    rm -rf "$work/root/var/lib/etcd" && install -d -o "$(run_in_base "$work/root" id -u etcd)" \
+        -g "$(run_in_base "$work/root" id -g etcd)" -m 0700 "$work/root/var/lib/etcd"
     : >"$work/root/etc/machine-id"
-    in_base "$work/root" apt-get clean
+    run_in_base "$work/root" apt-get clean
     chmod 0755 "$work/root"
     mv -T "$work/root" "$1"
 )
 
 # Runs a command in the base image. policy-rc.d keeps package scripts from starting services on the build machine.
-in_base() {
+run_in_base() {
     local base=$1
     shift
     printf '#!/bin/sh\nexit 101\n' >"$base/usr/sbin/policy-rc.d"

@@ -23,52 +23,52 @@ address=10.77.0.11
 # --- Setup ------------------------------------------------------------------------------------------
 
 # write_settings LINE…: writes /etc/default/etcd. Like the next functions, it must be called before the host boots.
-settings() { printf '%s\n' "$@" >"$(host_root host1)/etc/default/etcd"; }
+write_settings() { printf '%s\n' "$@" >"$(host_root host1)/etc/default/etcd"; }
 
-served_at() {
-    settings ETCD_NAME=e1 "ETCD_LISTEN_CLIENT_URLS=$1://$address:2379" "ETCD_ADVERTISE_CLIENT_URLS=$1://$address:2379" "${@:2}"
+write_client_urls() {
+    write_settings ETCD_NAME=e1 "ETCD_LISTEN_CLIENT_URLS=$1://$address:2379" "ETCD_ADVERTISE_CLIENT_URLS=$1://$address:2379" "${@:2}"
 }
 
 # write_file PATH MODE: writes standard input to the file.
-puts() {
+write_file() {
     mkdir -p "$(host_root host1)/$(dirname "$1")"
     cat >"$(host_root host1)/$1"
     chmod "$2" "$(host_root host1)/$1"
 }
 
 # write_unit LINE…: replaces Debian's etcd unit.
-unit() { printf '%s\n' '[Service]' "$@" '[Install]' WantedBy=multi-user.target | puts etc/systemd/system/etcd.service 0644; }
+write_unit() { printf '%s\n' '[Service]' "$@" '[Install]' WantedBy=multi-user.target | write_file etc/systemd/system/etcd.service 0644; }
 
-drop_in() { printf '%s\n' '[Service]' "$@" | puts etc/systemd/system/etcd.service.d/case.conf 0644; }
+write_drop_in() { printf '%s\n' '[Service]' "$@" | write_file etc/systemd/system/etcd.service.d/case.conf 0644; }
 
 # Boots the host and installs the agent, without requiring that etcd or the agent starts.
-boots() {
-    host_start host1 && await 60 on_quietly host1 systemctl list-units || return 1
+boot_host() {
+    host_start host1 && await 60 on_host_quietly host1 systemctl list-units || return 1
     cp "$agent_package" "$(host_root host1)/root/etcd-agent.deb"
-    on host1 dpkg -i /root/etcd-agent.deb >"$hosts_work/dpkg.log" 2>&1 || { cat "$hosts_work/dpkg.log"; return 1; }
+    on_host host1 dpkg -i /root/etcd-agent.deb >"$hosts_work/dpkg.log" 2>&1 || { cat "$hosts_work/dpkg.log"; return 1; }
 }
 
 # --- Checks -----------------------------------------------------------------------------------------
 
 # expect_output DESCRIPTION PATTERN COMMAND…: retries for up to a minute until the output matches, because the agent
 # detects some conditions asynchronously.
-shows() {
+expect_output() {
     local description=$1 pattern=$2 result=ok
     shift 2
-    await 60 output_matches "$pattern" "$@" || result="FAILED: $(grep -v '^$' <<<"$said" | head -n 12)"
+    await 60 output_matches "$pattern" "$@" || result="FAILED: $(grep -v '^$' <<<"$output" | head -n 12)"
     print_result "$description" "$result"
 }
 
 # expect_no_output DESCRIPTION PATTERN COMMAND…: runs the command once and expects that its output does not match.
 expect_no_output() {
     local description=$1 result=ok
-    if output_matches "$2" "${@:3}"; then result="FAILED: $(grep -E -- "$2" <<<"$said" | head -n 3)"; fi
+    if output_matches "$2" "${@:3}"; then result="FAILED: $(grep -E -- "$2" <<<"$output" | head -n 3)"; fi
     print_result "$description" "$result"
 }
 
-matches() {
-    said=$(on host1 "${@:2}" 2>&1 </dev/null)
-    tr '\n' ' ' <<<"$said" | grep -qE -- "$1"
+output_matches() {
+    output=$(on_host host1 "${@:2}" 2>&1 </dev/null)
+    tr '\n' ' ' <<<"$output" | grep -qE -- "$1"
 }
 
 print_result() {
@@ -76,18 +76,18 @@ print_result() {
     printf '%-28s %-88s %s\n' "$name" "$1" "$2"
 }
 
-diagnoses() { shows "diagnose: $1" "$2" etcd-agentctl diagnose; }
-checks() { shows "--check-config: $1" "$2" etcd-agent --check-config; }
-never_checks() { never_shows "--check-config: $1" "$2" etcd-agent --check-config; }
-health() { shows "health: $1" "$2" etcd-agentctl health; }
-is_healthy() { health "the member is healthy" "member .* is healthy"; }
+expect_diagnosis() { expect_output "diagnose: $1" "$2" etcd-agentctl diagnose; }
+expect_config_output() { expect_output "--check-config: $1" "$2" etcd-agent --check-config; }
+expect_no_config_output() { expect_no_output "--check-config: $1" "$2" etcd-agent --check-config; }
+expect_health() { expect_output "health: $1" "$2" etcd-agentctl health; }
+expect_healthy() { expect_health "the member is healthy" "member .* is healthy"; }
 
 # --- Cases, each with its upstream reports ----------------------------------------------------------
 
 # go-yaml/yaml#154, prometheus/prometheus#1275
-case_config_key_twice() {
-    unit Type=notify User=etcd 'ExecStart=/usr/bin/etcd --config-file=/etc/etcd/etcd.conf.yml'
-    puts etc/etcd/etcd.conf.yml 0644 <<END
+case_config_duplicate_key() {
+    write_unit Type=notify User=etcd 'ExecStart=/usr/bin/etcd --config-file=/etc/etcd/etcd.conf.yml'
+    write_file etc/etcd/etcd.conf.yml 0644 <<END
 name: e1
 data-dir: /var/lib/etcd/default
 listen-client-urls: http://127.0.0.1:2379
@@ -95,27 +95,27 @@ advertise-client-urls: http://127.0.0.1:2379
 listen-client-urls: http://$address:2379,http://127.0.0.1:2379
 advertise-client-urls: http://$address:2379
 END
-    boots
-    checks "the last duplicate key wins" "ETCD_AGENT_ENDPOINT +http://$address:2379"
-    is_healthy
+    boot_host
+    expect_config_output "the last duplicate key wins" "ETCD_AGENT_ENDPOINT +http://$address:2379"
+    expect_healthy
 }
 
 # etcd-io/etcd#10312, helm/helm#1707
-case_config_beats_flags() {
-    unit Type=notify User=etcd 'ExecStart=/usr/bin/etcd --config-file=/etc/etcd/etcd.conf.yml --quota-backend-bytes=6442450944'
+case_config_overrides_flags() {
+    write_unit Type=notify User=etcd 'ExecStart=/usr/bin/etcd --config-file=/etc/etcd/etcd.conf.yml --quota-backend-bytes=6442450944'
     printf '%s\n' 'name: e1' 'data-dir: /var/lib/etcd/default' 'quota-backend-bytes: 8.589934592e+09' 'max-wal: 3' |
-        puts etc/etcd/etcd.conf.yml 0644
-    boots
-    is_healthy
-    checks "the flag and the misspelled key are ignored" 'etcd ignores --quota-backend-bytes.*ignores: max-wal '
-    never_checks "a float value is accepted" PROBLEM
-    shows "health: uses the quota from the config file" '8[.]0 GiB' etcd-agentctl health --detail
+        write_file etc/etcd/etcd.conf.yml 0644
+    boot_host
+    expect_healthy
+    expect_config_output "the flag and the misspelled key are ignored" 'etcd ignores --quota-backend-bytes.*ignores: max-wal '
+    expect_no_config_output "a float value is accepted" PROBLEM
+    expect_output "health: uses the quota from the config file" '8[.]0 GiB' etcd-agentctl health --detail
 }
 
 # etcd-io/etcd#11101
-case_config_tls_at_the_top() {
-    unit Type=notify User=etcd 'ExecStart=/usr/bin/etcd --config-file=/etc/etcd/etcd.conf.yml'
-    puts etc/etcd/etcd.conf.yml 0644 <<END
+case_config_top_level_tls() {
+    write_unit Type=notify User=etcd 'ExecStart=/usr/bin/etcd --config-file=/etc/etcd/etcd.conf.yml'
+    write_file etc/etcd/etcd.conf.yml 0644 <<END
 name: e1
 data-dir: /var/lib/etcd/default
 listen-client-urls: https://$address:2379
@@ -123,77 +123,77 @@ advertise-client-urls: https://$address:2379
 cert-file: /etc/ssl/etcd/ssl/member-host1.pem
 key-file: /etc/ssl/etcd/ssl/member-host1-key.pem
 END
-    boots
-    never_checks "no etcd certificate is reported" 'etcd: certificate'
-    diagnoses "names the section for TLS settings" 'client-transport-security'
+    boot_host
+    expect_no_config_output "no etcd certificate is reported" 'etcd: certificate'
+    expect_diagnosis "names the section for TLS settings" 'client-transport-security'
 }
 
 # etcd-io/etcd#11352, #7986, #12951
 case_db_history() {
-    served_at http
-    boots
-    on host1 sh -c 'export ETCDCTL_API=3 ETCDCTL_ENDPOINTS=http://'$address':2379
+    write_client_urls http
+    boot_host
+    on_host host1 sh -c 'export ETCDCTL_API=3 ETCDCTL_ENDPOINTS=http://'$address':2379
         for i in 1 2 3 4 5; do etcdctl put /svc/node$i up; done
         value=$(head -c 20000 /dev/zero | tr "\\0" x); for i in $(seq 100); do etcdctl put /svc/heartbeat "$i$value"; done' >/dev/null
-    shows "db tables: names the key with the most history and the compact command" '/svc/heartbeat \(1.9 MiB\).*etcdctl compact' \
+    expect_output "db tables: names the key with the most history and the compact command" '/svc/heartbeat \(1.9 MiB\).*etcdctl compact' \
         etcd-agentctl db tables --file /var/lib/etcd/default/member/snap/db
 }
 
 # etcd-io/etcd#13109
-case_db_copied_while_etcd_wrote() {
-    served_at http
-    boots
+case_db_torn_copy() {
+    write_client_urls http
+    boot_host
     # Simulates a copy made with cp, whose first pages are older than the rest.
-    on host1 sh -c 'export ETCDCTL_API=3 ETCDCTL_ENDPOINTS=http://'$address':2379; cd /root
+    on_host host1 sh -c 'export ETCDCTL_API=3 ETCDCTL_ENDPOINTS=http://'$address':2379; cd /root
         for i in $(seq 200); do etcdctl put "key$i" "$i"; done
         db=/var/lib/etcd/default/member/snap/db; head -c 16384 $db >torn
         for i in $(seq 200); do etcdctl put "key$i" "$i $i"; done; sleep 1; tail -c +16385 $db >>torn' >/dev/null 2>&1
-    shows "db check: reports a torn copy unless it can be restored" 'consistent-result' sh -c '
+    expect_output "db check: reports a torn copy unless it can be restored" 'consistent-result' sh -c '
         etcd-agentctl db check --file /root/torn || { echo consistent-result; exit; }
         ETCDCTL_API=3 etcdctl snapshot restore /root/torn --skip-hash-check --data-dir /root/restored$$ >/dev/null 2>&1 && echo consistent-result'
 }
 
 # jurmous/etcd4j#64
 case_host_with_underscore() {
-    settings ETCD_NAME=db_node_1 "ETCD_LISTEN_CLIENT_URLS=http://$address:2379" ETCD_ADVERTISE_CLIENT_URLS=http://db_node_1:2379 \
+    write_settings ETCD_NAME=db_node_1 "ETCD_LISTEN_CLIENT_URLS=http://$address:2379" ETCD_ADVERTISE_CLIENT_URLS=http://db_node_1:2379 \
         "ETCD_LISTEN_PEER_URLS=http://$address:2380" ETCD_INITIAL_ADVERTISE_PEER_URLS=http://db_node_1:2380 \
         ETCD_INITIAL_CLUSTER=db_node_1=http://db_node_1:2380
     echo "$address db_node_1" >>"$(host_root host1)/etc/hosts"
-    boots
-    is_healthy
-    shows "members: reachable by host name" 'db_node_1 +healthy' etcd-agentctl members
+    boot_host
+    expect_healthy
+    expect_output "members: reachable by host name" 'db_node_1 +healthy' etcd-agentctl members
 }
 
 # kubernetes-sigs/kubespray#8551, #3106, #8556
 case_run_binary_replaced() {
-    served_at http
-    boots
-    is_healthy
-    on host1 sh -c 'cp /usr/bin/etcd /usr/bin/etcd.new && mv -f /usr/bin/etcd.new /usr/bin/etcd && systemctl restart etcd-agent'
-    health "reports the replaced etcd binary" 'program-replaced: /usr/bin/etcd.*rolling-restart'
+    write_client_urls http
+    boot_host
+    expect_healthy
+    on_host host1 sh -c 'cp /usr/bin/etcd /usr/bin/etcd.new && mv -f /usr/bin/etcd.new /usr/bin/etcd && systemctl restart etcd-agent'
+    expect_health "reports the replaced etcd binary" 'program-replaced: /usr/bin/etcd.*rolling-restart'
 }
 
 # etcd-io/etcd#12887
 case_start_cert_and_key_swapped() {
-    served_at https ETCD_CERT_FILE=/etc/ssl/etcd/ssl/member-host1-key.pem ETCD_KEY_FILE=/etc/ssl/etcd/ssl/member-host1.pem
-    boots
-    diagnoses "certificate and key are swapped" 'are swapped'
+    write_client_urls https ETCD_CERT_FILE=/etc/ssl/etcd/ssl/member-host1-key.pem ETCD_KEY_FILE=/etc/ssl/etcd/ssl/member-host1.pem
+    boot_host
+    expect_diagnosis "certificate and key are swapped" 'are swapped'
 }
 
 # etcd-io/etcd#12603, #13859, #2847
-case_start_few_descriptors() {
-    served_at http
-    drop_in LimitNOFILE=200
-    boots
-    is_healthy
-    clients 120 &
-    await 40 matches 'open-files' etcd-agentctl health
-    health "reports the exhausted open file limit and LimitNOFILE=" 'critical open-files.*LimitNOFILE='
+case_start_low_file_limit() {
+    write_client_urls http
+    write_drop_in LimitNOFILE=200
+    boot_host
+    expect_healthy
+    open_connections 120 &
+    await 40 output_matches 'open-files' etcd-agentctl health
+    expect_health "reports the exhausted open file limit and LimitNOFILE=" 'critical open-files.*LimitNOFILE='
 }
 
 # open_connections COUNT: opens client connections and keeps them open.
-clients() {
-    from_outside python3 -c "
+open_connections() {
+    run_on_bridge python3 -c "
 import socket, time
 connections = [socket.create_connection(('$address', 2379), 2) for _ in range($1)]
 for connection in connections: connection.sendall(b'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\4\0\0\0\0\0')
@@ -201,55 +201,55 @@ time.sleep(60)"
 }
 
 # etcd-io/etcd#11286, #12596, #7936
-case_start_log_elsewhere() {
-    settings ETCD_NAME=e1 ETCD_LOGGER=zap ETCD_LOG_OUTPUTS=/var/lib/etcd/etcd.log ETCD_LISTEN_PEER_URLS=http://10.77.0.77:2380
-    boots
-    diagnoses "reads etcd's log file" 'address-not-available'
+case_start_log_file() {
+    write_settings ETCD_NAME=e1 ETCD_LOGGER=zap ETCD_LOG_OUTPUTS=/var/lib/etcd/etcd.log ETCD_LISTEN_PEER_URLS=http://10.77.0.77:2380
+    boot_host
+    expect_diagnosis "reads etcd's log file" 'address-not-available'
 }
 
 # systemd/systemd#2913, coreos/go-systemd#314
 case_start_log_without_id() {
-    served_at http ETCD_QUOTA_BACKEND_BYTES=8G
-    drop_in Restart=no
-    boots
-    on host1 sh -c 'for i in $(seq 100); do
+    write_client_urls http ETCD_QUOTA_BACKEND_BYTES=8G
+    write_drop_in Restart=no
+    boot_host
+    on_host host1 sh -c 'for i in $(seq 100); do
         systemctl reset-failed etcd; systemctl start etcd 2>/dev/null; journalctl --sync
         journalctl -o cat --no-pager "_SYSTEMD_INVOCATION_ID=$(systemctl show -p InvocationID --value etcd)" | grep -q 8G || break
     done'
-    diagnoses "reads log lines without an invocation ID" 'ETCD_QUOTA_BACKEND_BYTES'
+    expect_diagnosis "reads log lines without an invocation ID" 'ETCD_QUOTA_BACKEND_BYTES'
 }
 
 # etcd-io/etcd#10001, #3331, #7370
 case_start_workdir_missing() {
-    unit Type=notify WorkingDirectory=/var/lib/etcd-data/ EnvironmentFile=-/etc/default/etcd ExecStart=/usr/bin/etcd \
+    write_unit Type=notify WorkingDirectory=/var/lib/etcd-data/ EnvironmentFile=-/etc/default/etcd ExecStart=/usr/bin/etcd \
         Restart=on-failure RestartSec=5
-    boots
-    diagnoses "names the directory and the command to create it" 'WorkingDirectory=.*install -d -o USER /var/lib/etcd-data'
+    boot_host
+    expect_diagnosis "names the directory and the command to create it" 'WorkingDirectory=.*install -d -o USER /var/lib/etcd-data'
 }
 
 # systemd logs "Starting" only for units that notify readiness. This unit does not, so the journal has no boundary
 # between its invocations.
-case_stopped_after_an_old_failure() {
-    served_at http ETCD_DATA_DIR=/var/lib/etcd/default
-    unit Type=simple User=etcd EnvironmentFile=/etc/default/etcd ExecStart=/opt/etcd Restart=on-failure RestartSec=1
-    puts opt/etcd 0755 <<'END'
+case_stopped_after_previous_failure() {
+    write_client_urls http ETCD_DATA_DIR=/var/lib/etcd/default
+    write_unit Type=simple User=etcd EnvironmentFile=/etc/default/etcd ExecStart=/opt/etcd Restart=on-failure RestartSec=1
+    write_file opt/etcd 0755 <<'END'
 #!/bin/sh
 [ ! -e /var/lib/etcd/failed ] || exec /usr/bin/etcd
 touch /var/lib/etcd/failed
 echo 'panic: tocommit(8) is out of range [lastIndex(5)]. Was the raft log corrupted, truncated, or lost?'
 exit 2
 END
-    boots
-    is_healthy
-    on host1 systemctl stop etcd
-    diagnoses "reports that etcd is stopped" 'stopped'
-    never_shows "diagnose: ignores the failure of a previous invocation" 'rolled-back|tocommit' etcd-agentctl diagnose
+    boot_host
+    expect_healthy
+    on_host host1 systemctl stop etcd
+    expect_diagnosis "reports that etcd is stopped" 'stopped'
+    expect_no_output "diagnose: ignores the failure of a previous invocation" 'rolled-back|tocommit' etcd-agentctl diagnose
 }
 
 # supergiant/control, openshift-ansible, cloudboss/keights. A docker stub runs etcd outside the unit's main process.
 case_unit_docker_run() {
-    settings "ETCD_LISTEN_CLIENT_URLS=http://$address:2379" "ETCD_ADVERTISE_CLIENT_URLS=http://$address:2379"
-    puts opt/docker 0755 <<'END'
+    write_settings "ETCD_LISTEN_CLIENT_URLS=http://$address:2379" "ETCD_ADVERTISE_CLIENT_URLS=http://$address:2379"
+    write_file opt/docker 0755 <<'END'
 #!/bin/bash
 case $1 in
     run) mkdir -p /srv/etcd; setsid /usr/bin/etcd --data-dir /srv/etcd --name zeta & echo $! >/run/etcd.pid; wait $! ;;
@@ -257,43 +257,43 @@ case $1 in
 esac
 exit 0
 END
-    unit EnvironmentFile=/etc/default/etcd 'ExecStartPre=-/opt/docker rm -f etcd' \
+    write_unit EnvironmentFile=/etc/default/etcd 'ExecStartPre=-/opt/docker rm -f etcd' \
         'ExecStart=/opt/docker run --rm --env-file=/etc/default/etcd -v /srv/etcd:/etcd-data example/etcd /usr/local/bin/etcd --data-dir /etcd-data --name zeta' \
         'ExecStop=-/opt/docker stop etcd' Restart=always RestartSec=2
-    boots
-    is_healthy
-    checks "reports the docker wrapper" 'docker'
-    never_checks "does not assume the default name" 'etcd: name +default'
-    shows "recover refuses: the data directory is unknown" 'not known|not been found' etcd-agentctl recover --dry-run
+    boot_host
+    expect_healthy
+    expect_config_output "reports the docker wrapper" 'docker'
+    expect_no_config_output "does not assume the default name" 'etcd: name +default'
+    expect_output "recover refuses: the data directory is unknown" 'not known|not been found' etcd-agentctl recover --dry-run
 }
 
 # gravitational/planet, goodrain/rainbond-install
 case_unit_gateway() {
-    settings '# nothing is set: this host has no member'
-    drop_in ExecStart= 'ExecStart=/usr/bin/etcd gateway start --endpoints=10.77.0.12:2379 --listen-addr=0.0.0.0:2379' Type=simple
-    boots
-    checks "this host has no member" 'gateway, not a member'
-    shows "restart refuses" 'refus|not a member|no member|cannot|not know' sh -c 'before=$(systemctl show -P MainPID etcd)
+    write_settings '# nothing is set: this host has no member'
+    write_drop_in ExecStart= 'ExecStart=/usr/bin/etcd gateway start --endpoints=10.77.0.12:2379 --listen-addr=0.0.0.0:2379' Type=simple
+    boot_host
+    expect_config_output "this host has no member" 'gateway, not a member'
+    expect_output "restart refuses" 'refus|not a member|no member|cannot|not know' sh -c 'before=$(systemctl show -P MainPID etcd)
         etcd-agentctl restart --reason case; [ "$(systemctl show -P MainPID etcd)" = "$before" ] || echo RESTARTED'
-    never_shows "restart leaves the unit running" RESTARTED echo "$said"
+    expect_no_output "restart leaves the unit running" RESTARTED echo "$output"
 }
 
 # kubernetes-sigs/kubespray#3016, getamis/vishwakarma
 case_unit_wrapper_script() {
-    settings NODE_NAME=epsilon "NODE_ADDRESS=$address" ETCD_DATA_DIR=/var/lib/etcd/epsilon
-    unit Type=notify NotifyAccess=all User=etcd EnvironmentFile=/etc/default/etcd ExecStart=/opt/etcd
-    puts opt/etcd 0755 <<'END'
+    write_settings NODE_NAME=epsilon "NODE_ADDRESS=$address" ETCD_DATA_DIR=/var/lib/etcd/epsilon
+    write_unit Type=notify NotifyAccess=all User=etcd EnvironmentFile=/etc/default/etcd ExecStart=/opt/etcd
+    write_file opt/etcd 0755 <<'END'
 #!/bin/bash
 export ETCD_NAME=${NODE_NAME}
 exec /usr/bin/etcd --listen-client-urls="http://${NODE_ADDRESS}:2379" --advertise-client-urls="http://${NODE_ADDRESS}:2379"
 END
-    boots
-    is_healthy
-    checks "reads name and address from the running process" "http://$address:2379.*etcd: name +epsilon"
-    never_checks "does not report etcd's defaults" 'etcd: name +default|listens? on localhost'
-    on host1 systemctl stop etcd
-    checks "reports the wrapper script while etcd is stopped" 'etcd: name +not known +/opt/etcd may set it'
-    never_checks "does not assume the default name" 'etcd: name +default'
+    boot_host
+    expect_healthy
+    expect_config_output "reads name and address from the running process" "http://$address:2379.*etcd: name +epsilon"
+    expect_no_config_output "does not report etcd's defaults" 'etcd: name +default|listens? on localhost'
+    on_host host1 systemctl stop etcd
+    expect_config_output "reports the wrapper script while etcd is stopped" 'etcd: name +not known +/opt/etcd may set it'
+    expect_no_config_output "does not assume the default name" 'etcd: name +default'
 }
 
 # --- Main -------------------------------------------------------------------------------------------
@@ -309,7 +309,7 @@ main() {
     esac
     mapfile -t names < <(if [ $# -gt 0 ]; then printf '%s\n' "$@"; else all_cases; fi)
     for name in "${names[@]}"; do declare -F "case_$name" >/dev/null || die "unknown case $name; see --list"; done
-    stage_empty 3.4
+    setup_environment 3.4
     printf '%-28s %-88s %s\n' CASE CHECK RESULT
     for name in "${names[@]}"; do
         cluster_create debian 1 packaged || die "cannot create a host"

@@ -10,47 +10,47 @@ cluster_create() {
     cluster_layout=$layout
     cluster_hosts=()
     for ((number = 1; number <= count; number++)); do cluster_hosts+=("host$number"); done
-    make_authority
+    create_ca
     for name in "${cluster_hosts[@]}"; do
         host_create "$name" "${name#host}" || return 1
-        give_certificates "$name"
-        [ "$etcd" = packaged ] || give_etcd "$name" "$etcd"
+        install_certificates "$name"
+        [ "$etcd" = packaged ] || install_etcd "$name" "$etcd"
         "layout_$layout" "$name"
     done
 }
 
 # The CA is created only once, so that running clients also trust recreated hosts.
-make_authority() {
-    authority=$hosts_work/authority
-    [ ! -e "$authority/ca.pem" ] || return 0
-    mkdir -p "$authority"
+create_ca() {
+    ca_directory=$hosts_work/authority
+    [ ! -e "$ca_directory/ca.pem" ] || return 0
+    mkdir -p "$ca_directory"
     openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -days 30 -subj /CN=etcd-ca \
-        -keyout "$authority/ca-key.pem" -out "$authority/ca.pem" 2>/dev/null
+        -keyout "$ca_directory/ca-key.pem" -out "$ca_directory/ca.pem" 2>/dev/null
     sign_certificate outside "DNS:outside"
 }
 
 # sign_certificate NAME ALTERNATIVE-NAMES: creates NAME.pem and NAME-key.pem, for servers and clients.
 sign_certificate() {
     openssl req -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -subj "/CN=$1" \
-        -keyout "$authority/$1-key.pem" 2>/dev/null |
-        openssl x509 -req -CA "$authority/ca.pem" -CAkey "$authority/ca-key.pem" -CAcreateserial -days 30 \
+        -keyout "$ca_directory/$1-key.pem" 2>/dev/null |
+        openssl x509 -req -CA "$ca_directory/ca.pem" -CAkey "$ca_directory/ca-key.pem" -CAcreateserial -days 30 \
             -extfile <(printf 'subjectAltName=%s\nextendedKeyUsage=serverAuth,clientAuth\n' "$2") \
-            -out "$authority/$1.pem" 2>/dev/null
+            -out "$ca_directory/$1.pem" 2>/dev/null
 }
 
 # Installs the certificates at Kubespray's paths ({ca,member-HOST,member-HOST-key}.pem), readable only by etcd's user.
-give_certificates() {
+install_certificates() {
     local name=$1 directory
     directory=$(host_root "$name")/etc/ssl/etcd/ssl
     sign_certificate "member-$name" "DNS:$name,DNS:localhost,IP:$(host_address "$name"),IP:127.0.0.1"
     mkdir -p "$directory"
-    cp "$authority/ca.pem" "$authority/member-$name.pem" "$authority/member-$name-key.pem" "$directory/"
+    cp "$ca_directory/ca.pem" "$ca_directory/member-$name.pem" "$ca_directory/member-$name-key.pem" "$directory/"
     chroot "$(host_root "$name")" chown -R "$([ "$cluster_layout" = debian ] && echo etcd || echo root):root" /etc/ssl/etcd
     chmod -R u=rX,go= "$(host_root "$name")/etc/ssl/etcd"
 }
 
 # install_etcd NAME DIRECTORY: replaces the packaged binaries with another version.
-give_etcd() {
+install_etcd() {
     local program
     for program in etcd etcdctl; do
         install -m 0755 "$2/$program" "$(host_root "$1")/usr/bin/$program"
@@ -123,7 +123,7 @@ END
 }
 
 # Boots all hosts and waits until every member is healthy.
-cluster_boot() { on_each host_boot && await 90 cluster_is_healthy; }
+cluster_boot() { for_each_host host_boot && await 90 cluster_is_healthy; }
 
 cluster_is_healthy() {
     local name
@@ -131,28 +131,28 @@ cluster_is_healthy() {
 }
 
 # member_is_healthy NAME: succeeds if the member serves a linearizable read from outside the hosts.
-member_is_healthy() { etcdctl_at "$1" get --consistency=l /health-probe >/dev/null 2>&1; }
+member_is_healthy() { etcdctl_on "$1" get --consistency=l /health-probe >/dev/null 2>&1; }
 
 # etcdctl_on NAME ARGUMENTS…: runs etcdctl against the member, from outside the hosts.
-etcdctl_at() {
+etcdctl_on() {
     local name=$1
     shift
-    from_outside env ETCDCTL_API=3 "$outside_etcdctl" --endpoints "https://$(host_address "$name"):2379" \
-        --cacert "$authority/ca.pem" --cert "$authority/outside.pem" --key "$authority/outside-key.pem" \
+    run_on_bridge env ETCDCTL_API=3 "$client_etcdctl" --endpoints "https://$(host_address "$name"):2379" \
+        --cacert "$ca_directory/ca.pem" --cert "$ca_directory/outside.pem" --key "$ca_directory/outside-key.pem" \
         --dial-timeout 2s --command-timeout 4s "$@"
 }
 
 # etcdctl_long NAME ARGUMENTS…: like etcdctl_on with a long timeout, for commands that are not retried. On a busy
 # machine a response can take seconds.
-patiently_at() { etcdctl_at "$1" --command-timeout 60s "${@:2}"; }
+etcdctl_long() { etcdctl_on "$1" --command-timeout 60s "${@:2}"; }
 
 # Waits for a leader and prints the name of its host.
-leader_host() { await 60 leader_now; }
+leader_host() { await 60 current_leader_host; }
 
-leader_now() {
+current_leader_host() {
     local name
     for name in "${cluster_hosts[@]}"; do
-        etcdctl_at "$name" endpoint status -w json 2>/dev/null |
+        etcdctl_on "$name" endpoint status -w json 2>/dev/null |
             grep -qE '"member_id":([0-9]+).*"leader":\1[^0-9]' && { printf '%s\n' "$name"; return; }
     done
     return 1

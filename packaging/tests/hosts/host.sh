@@ -4,46 +4,46 @@
 # shellcheck disable=SC2154 # cluster_hosts is set by cluster.sh
 
 # All files of a run are in one directory, and its namespaces are named after the run ID.
-hosts_begin() {
-    hosts_run=$(printf '%05x' $$)
+hosts_setup() {
+    run_id=$(printf '%05x' $$)
     hosts_work=$(mktemp -d /var/tmp/etcd-agent-hosts.XXXXXX)
-    hosts_hub=ea-$hosts_run-hub
-    trap hosts_end EXIT
+    bridge_netns=ea-$run_id-hub
+    trap hosts_teardown EXIT
     trap 'exit 130' INT
     trap 'exit 143' TERM HUP
     # tmpfs, because overlayfs does not work on every root file system, and because it makes fsync fast.
     mount -t tmpfs -o mode=0755 etcd-agent-hosts "$hosts_work" || die "cannot mount a tmpfs: root is required"
     hosts_base=$(base_directory) || die "cannot build the base image"
-    ip netns add "$hosts_hub"
-    ip -n "$hosts_hub" link set lo up
-    ip -n "$hosts_hub" link add br0 type bridge
-    ip -n "$hosts_hub" addr add 10.77.0.1/24 dev br0
-    ip -n "$hosts_hub" link set br0 up
+    ip netns add "$bridge_netns"
+    ip -n "$bridge_netns" link set lo up
+    ip -n "$bridge_netns" link add br0 type bridge
+    ip -n "$bridge_netns" addr add 10.77.0.1/24 dev br0
+    ip -n "$bridge_netns" link set br0 up
 }
 
-hosts_end() {
+hosts_teardown() {
     local name
-    [ -z "${limited:-}" ] || kill -KILL -- "-$limited" 2>/dev/null
-    [ -z "${watch_process:-}" ] || kill -KILL "$watch_process" 2>/dev/null
+    [ -z "${timeout_pid:-}" ] || kill -KILL -- "-$timeout_pid" 2>/dev/null
+    [ -z "${observer_pid:-}" ] || kill -KILL "$observer_pid" 2>/dev/null
     for name in $(all_hosts); do host_destroy "$name"; done
-    ip netns del "$hosts_hub" 2>/dev/null
+    ip netns del "$bridge_netns" 2>/dev/null
     umount "$hosts_work" 2>/dev/null || umount -l "$hosts_work"
     rmdir "$hosts_work"
 }
 
 # run_with_timeout SECONDS COMMAND…: runs the command in its own process group, and kills the group on timeout. Hosts
 # that the command boots are not in that group.
-within() {
+run_with_timeout() {
     local limit=$1 status=0
     shift
     set -m
     (set +m; "$@") </dev/null &
-    limited=$!
+    timeout_pid=$!
     set +m
-    await "$limit" has_ended "$limited" || { say "    timed out after $limit s: $*"; status=1; }
-    kill -KILL -- "-$limited" 2>/dev/null
-    wait "$limited" 2>/dev/null || status=1
-    limited=
+    await "$limit" has_exited "$timeout_pid" || { log "    timed out after $limit s: $*"; status=1; }
+    kill -KILL -- "-$timeout_pid" 2>/dev/null
+    wait "$timeout_pid" 2>/dev/null || status=1
+    timeout_pid=
     return "$status"
 }
 
@@ -51,7 +51,7 @@ all_hosts() { find "$hosts_work" -mindepth 1 -maxdepth 1 -name 'host*' -printf '
 
 # host_create NAME NUMBER: creates the host's file system and network, without booting it.
 host_create() {
-    local name=$1 number=$2 peer directory=$hosts_work/$1 netns=ea-$hosts_run-$1
+    local name=$1 number=$2 peer directory=$hosts_work/$1 netns=ea-$run_id-$1
     mkdir -p "$directory"/{upper,scratch,root}
     mount -t overlay -o "lowerdir=$hosts_base,upperdir=$directory/upper,workdir=$directory/scratch" \
         "overlay-$name" "$directory/root" || return 1
@@ -62,22 +62,22 @@ host_create() {
     } >"$directory/root/etc/hosts"
     ip netns add "$netns"
     ip -n "$netns" link set lo up
-    ip link add "e$hosts_run$number" netns "$netns" type veth peer name "$name" netns "$hosts_hub"
-    ip -n "$netns" link set "e$hosts_run$number" name eth0
+    ip link add "e$run_id$number" netns "$netns" type veth peer name "$name" netns "$bridge_netns"
+    ip -n "$netns" link set "e$run_id$number" name eth0
     ip -n "$netns" addr add "10.77.0.1$number/24" dev eth0
     ip -n "$netns" link set eth0 up
-    ip -n "$hosts_hub" link set "$name" master br0
-    ip -n "$hosts_hub" link set "$name" up
+    ip -n "$bridge_netns" link set "$name" master br0
+    ip -n "$bridge_netns" link set "$name" up
 }
 
 # Destroys a host and its disk.
 host_destroy() {
     host_crash "$1" 2>/dev/null
     # Deleting the namespace removes the link asynchronously, which would keep the next host from reusing its name.
-    ip -n "$hosts_hub" link del "$1" 2>/dev/null
-    ip netns del "ea-$hosts_run-$1" 2>/dev/null
+    ip -n "$bridge_netns" link del "$1" 2>/dev/null
+    ip netns del "ea-$run_id-$1" 2>/dev/null
     umount "$hosts_work/$1/root" 2>/dev/null
-    remove_control_groups "$1"
+    remove_cgroups "$1"
     rm -rf --one-file-system "${hosts_work:?}/$1"
 }
 
@@ -87,8 +87,8 @@ host_address() { printf '10.77.0.1%s\n' "${1#host}"; }
 # host_boot NAME: returns when systemd has finished booting, or after a minute.
 host_boot() {
     host_start "$1" || return 1
-    await 60 on_quietly "$1" systemctl is-system-running --wait ||
-        on_quietly "$1" systemctl list-units >/dev/null || { tail -n 20 "$hosts_work/$1/console" >&2; return 1; }
+    await 60 on_host_quietly "$1" systemctl is-system-running --wait ||
+        on_host_quietly "$1" systemctl list-units >/dev/null || { tail -n 20 "$hosts_work/$1/console" >&2; return 1; }
 }
 
 # host_start NAME: returns when the host's init process is running. CAP_NET_ADMIN is needed to bring up loopback in
@@ -96,20 +96,20 @@ host_boot() {
 host_start() {
     local name=$1 directory=$hosts_work/$1 machine
     rm -f "$directory/init"
-    in_group_of_its_own "$name" env SYSTEMD_NSPAWN_UNIFIED_HIERARCHY=1 setsid systemd-nspawn -q --register=no --keep-unit -b -D "$directory/root" \
-        --machine="ea-$hosts_run-$name" --hostname="$name" --network-namespace-path="/run/netns/ea-$hosts_run-$name" \
+    exec_in_cgroup "$name" env SYSTEMD_NSPAWN_UNIFIED_HIERARCHY=1 setsid systemd-nspawn -q --register=no --keep-unit -b -D "$directory/root" \
+        --machine="ea-$run_id-$name" --hostname="$name" --network-namespace-path="/run/netns/ea-$run_id-$name" \
         --capability=CAP_NET_ADMIN \
         </dev/null >>"$directory/console" 2>&1 8>&- 9>&- &
     machine=$!
     printf '%s\n' "$machine" >"$directory/nspawn"
-    await 30 host_init_of "$name" "$machine" || { tail -n 20 "$directory/console" >&2; return 1; }
+    await 30 record_init_pid "$name" "$machine" || { tail -n 20 "$directory/console" >&2; return 1; }
 }
 
 # exec_in_cgroup NAME COMMAND…: runs the command in the host's cgroup. Otherwise all hosts would share one cgroup tree
 # and manage each other's processes.
-in_group_of_its_own() {
+exec_in_cgroup() {
     local group
-    group=$(control_groups)/ea-$hosts_run-$1
+    group=$(cgroup_root)/ea-$run_id-$1
     shift
     mkdir -p "$group"
     # Replaces the calling subshell.
@@ -117,48 +117,48 @@ in_group_of_its_own() {
 }
 
 # Prints the cgroup v2 mount point, for the unified or the hybrid hierarchy.
-control_groups() {
+cgroup_root() {
     if [ -e /sys/fs/cgroup/cgroup.procs ]; then printf '/sys/fs/cgroup\n'; else printf '/sys/fs/cgroup/unified\n'; fi
 }
 
-remove_control_groups() {
-    find "$(control_groups)/ea-$hosts_run-$1" -depth -type d -exec rmdir {} + 2>/dev/null
+remove_cgroups() {
+    find "$(cgroup_root)/ea-$run_id-$1" -depth -type d -exec rmdir {} + 2>/dev/null
 }
 
 # Records the PID of the host's init process, which is the first child of systemd-nspawn.
-host_init_of() {
+record_init_pid() {
     local init
     init=$(ps -o pid= --ppid "$2" | head -n 1 | tr -d ' ')
     [ -n "$init" ] && [ "$(cat "/proc/$init/comm" 2>/dev/null)" = systemd ] &&
         printf '%s\n' "$init" >"$hosts_work/$1/init.new" && mv "$hosts_work/$1/init.new" "$hosts_work/$1/init"
 }
 
-host_init() { cat "$hosts_work/$1/init"; }
+host_init_pid() { cat "$hosts_work/$1/init"; }
 
 # Simulates a power failure: kills all processes of the host at once and keeps its disk.
 host_crash() {
     local directory=$hosts_work/$1 machine
     [ -f "$directory/init" ] || return 0
     machine=$(cat "$directory/nspawn")
-    kill -KILL "$(host_init "$1")" 2>/dev/null
-    await 30 has_ended "$machine"
+    kill -KILL "$(host_init_pid "$1")" 2>/dev/null
+    await 30 has_exited "$machine"
     rm -f "$directory/init"
 }
 
-has_ended() { ! kill -0 "$1" 2>/dev/null; }
+has_exited() { ! kill -0 "$1" 2>/dev/null; }
 
 # on_host NAME COMMAND…: runs the command on the host as root, with a clean environment.
-on() {
+on_host() {
     local name=$1
     shift
-    nsenter -t "$(host_init "$name")" -a env -i PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin \
+    nsenter -t "$(host_init_pid "$name")" -a env -i PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin \
         LC_ALL=C.UTF-8 TERM=dumb HOME=/root "$@"
 }
 
-on_quietly() { on "$@" >/dev/null 2>&1 </dev/null; }
+on_host_quietly() { on_host "$@" >/dev/null 2>&1 </dev/null; }
 
 # for_each_host COMMAND…: runs the command for all hosts in parallel, appending the host name. Fails if any run fails.
-on_each() {
+for_each_host() {
     local name pids=() pid status=0
     for name in "${cluster_hosts[@]}"; do
         "$@" "$name" &
@@ -169,8 +169,8 @@ on_each() {
 }
 
 # Runs a command on the hosts' network, outside any host.
-from_outside() { ip netns exec "$hosts_hub" "$@"; }
+run_on_bridge() { ip netns exec "$bridge_netns" "$@"; }
 
 # Takes the host's network link down or up.
-host_cut_off() { ip -n "$hosts_hub" link set "$1" down; }
-host_reconnect() { ip -n "$hosts_hub" link set "$1" up; }
+host_disconnect() { ip -n "$bridge_netns" link set "$1" down; }
+host_reconnect() { ip -n "$bridge_netns" link set "$1" up; }

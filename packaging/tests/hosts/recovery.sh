@@ -11,12 +11,12 @@ data_directory() {
 }
 
 # status_field HOST FIELD: prints a numeric field of the member's endpoint status, such as raftAppliedIndex.
-status_number() { patiently_at "$1" endpoint status -w json 2>/dev/null | sed -n "s/.*\"$2\":\([0-9]*\).*/\1/p"; }
+status_field() { etcdctl_long "$1" endpoint status -w json 2>/dev/null | sed -n "s/.*\"$2\":\([0-9]*\).*/\1/p"; }
 
 # Prints the leader and its term, which changes with every election.
-leader_and_term() { patiently_at "$1" endpoint status -w json | sed -n 's/.*"raft_term":\([0-9]*\).*"leader":\([0-9]*\).*/\2 \1/p'; }
+leader_and_term() { etcdctl_long "$1" endpoint status -w json | sed -n 's/.*"raft_term":\([0-9]*\).*"leader":\([0-9]*\).*/\2 \1/p'; }
 
-has_applied() { [ "$(status_number "$1" raftAppliedIndex)" -ge "$2" ] 2>/dev/null; }
+has_applied() { [ "$(status_field "$1" raftAppliedIndex)" -ge "$2" ] 2>/dev/null; }
 
 # roll_back HOST: restores the member's data from an earlier copy, so that it loses entries that it has acknowledged.
 # It panics on the next message from the leader, which still tracks those entries. A new leader would not, so the
@@ -24,38 +24,38 @@ has_applied() { [ "$(status_number "$1" raftAppliedIndex)" -ge "$2" ] 2>/dev/nul
 roll_back() {
     local name=$1 directory initial_term leader cursor
     directory=$(data_directory)
-    leader=$(leader_host) || { say "no leader"; return 1; }
-    [ "$leader" != "$name" ] || { say "$name is the leader: stopping it would cause an election"; return 1; }
+    leader=$(leader_host) || { log "no leader"; return 1; }
+    [ "$leader" != "$name" ] || { log "$name is the leader: stopping it would cause an election"; return 1; }
     initial_term=$(leader_and_term "$leader") && [ -n "$initial_term" ] || return 1
-    on "$name" systemctl stop etcd || return 1
-    # shellcheck disable=SC2016 # for the host's shell
-    on "$name" sh -c 'rm -rf "$1" && cp -a "$2" "$1"' sh /var/lib/disk-snapshot "$directory" || return 1
-    on "$name" systemctl start etcd && await 60 member_is_healthy "$name" || return 1
-    write_a_while "$leader" && await 60 has_applied "$name" "$(status_number "$leader" raftAppliedIndex)" || return 1
-    on "$name" systemctl stop etcd || return 1
+    on_host "$name" systemctl stop etcd || return 1
+    # shellcheck disable=SC2016 # expanded on the test host
+    on_host "$name" sh -c 'rm -rf "$1" && cp -a "$2" "$1"' sh /var/lib/disk-snapshot "$directory" || return 1
+    on_host "$name" systemctl start etcd && await 60 member_is_healthy "$name" || return 1
+    write_filler_keys "$leader" && await 60 has_applied "$name" "$(status_field "$leader" raftAppliedIndex)" || return 1
+    on_host "$name" systemctl stop etcd || return 1
     # Keep the directory itself, because the agent's sandbox has it bind-mounted. Real disks are not restored under a
     # running host.
     # shellcheck disable=SC2016
-    on "$name" sh -c 'rm -rf "$2/member" && mv "$1/member" "$2/member"' sh /var/lib/disk-snapshot "$directory" || return 1
-    cursor=$(journal_end "$name")
-    on "$name" systemctl start --no-block etcd || return 1
-    await 60 panicked_since "$name" "$cursor" || { say "$name did not panic: $(on "$name" journalctl -u etcd -n 5 --no-pager)"; return 1; }
-    [ "$(leader_and_term "$leader")" = "$initial_term" ] || { say "the leader changed during the rollback"; return 1; }
+    on_host "$name" sh -c 'rm -rf "$2/member" && mv "$1/member" "$2/member"' sh /var/lib/disk-snapshot "$directory" || return 1
+    cursor=$(journal_cursor "$name")
+    on_host "$name" systemctl start --no-block etcd || return 1
+    await 60 panicked_since "$name" "$cursor" || { log "$name did not panic: $(on_host "$name" journalctl -u etcd -n 5 --no-pager)"; return 1; }
+    [ "$(leader_and_term "$leader")" = "$initial_term" ] || { log "the leader changed during the rollback"; return 1; }
 }
 
 # Advances the log beyond the copy, even without other load.
-write_a_while() {
+write_filler_keys() {
     local number
     for number in 1 2 3; do
-        patiently_at "$1" put "/filler/$number" "$number" >/dev/null || return 1
+        etcdctl_long "$1" put "/filler/$number" "$number" >/dev/null || return 1
     done
 }
 
 # Prints the cursor of the latest journal entry.
-journal_end() { on "$1" journalctl -n 0 --show-cursor --no-pager | sed -n 's/^-- cursor: //p'; }
+journal_cursor() { on_host "$1" journalctl -n 0 --show-cursor --no-pager | sed -n 's/^-- cursor: //p'; }
 
 panicked_since() {
-    on "$1" journalctl -u etcd --after-cursor="$2" --no-pager -o cat |
+    on_host "$1" journalctl -u etcd --after-cursor="$2" --no-pager -o cat |
         grep -E 'tocommit\([0-9]+\) is out of range \[lastIndex\([0-9]+\)\]' >/dev/null
 }
 
@@ -63,32 +63,32 @@ panicked_since() {
 join_file=/var/lib/etcd-agent-join/etcd.env
 
 # hashkv HOST REVISION: prints etcd's hash of the key-value store at the revision.
-hash_at() {
-    etcdctl_at "$1" --command-timeout 2m endpoint hashkv --rev "$2" -w json 2>/dev/null | sed -n 's/.*"hash":\([0-9]*\).*/\1/p'
+hashkv() {
+    etcdctl_on "$1" --command-timeout 2m endpoint hashkv --rev "$2" -w json 2>/dev/null | sed -n 's/.*"hash":\([0-9]*\).*/\1/p'
 }
 
 # Compares the hashes of all members at a common revision.
 hashes_are_equal() {
     local name revision hashes=''
-    revision=$(patiently_at host1 get --consistency=l /health-probe -w json | sed -n 's/.*"revision":\([0-9]*\).*/\1/p')
+    revision=$(etcdctl_long host1 get --consistency=l /health-probe -w json | sed -n 's/.*"revision":\([0-9]*\).*/\1/p')
     for name in "${cluster_hosts[@]}"; do
         await 30 has_hash "$name" "$revision" || fail "$name has no hash at revision $revision" || return 1
-        hashes+="$(hash_at "$name" "$revision")"$'\n'
+        hashes+="$(hashkv "$name" "$revision")"$'\n'
     done
     [ "$(sort -u <<<"${hashes%$'\n'}" | wc -l)" = 1 ] || fail "hashes differ at revision $revision: $hashes"
 }
 
-has_hash() { [ -n "$(hash_at "$1" "$2")" ]; }
+has_hash() { [ -n "$(hashkv "$1" "$2")" ]; }
 
 # checksums HOST DIRECTORY: prints the checksums of all files in the directory.
 checksums() {
-    # shellcheck disable=SC2016 # for the host's shell
-    on "$1" sh -c 'cd "$1" && find . -type f -exec sha256sum {} + | sort -k 2' sh "$2"
+    # shellcheck disable=SC2016 # expanded on the test host
+    on_host "$1" sh -c 'cd "$1" && find . -type f -exec sha256sum {} + | sort -k 2' sh "$2"
 }
 
-member_id() { patiently_at "$(leader_host)" member list | awk -F', ' -v name="$1" '$3 == name { print $1 }'; }
+member_id() { etcdctl_long "$(leader_host)" member list | awk -F', ' -v name="$1" '$3 == name { print $1 }'; }
 
 # Succeeds if the member is a healthy voter and all members have started. A learner rejects linearizable reads.
-is_whole() { member_is_healthy "$1" && [ "$(etcdctl_at "$1" member list | grep -c ', started, ')" = "${#cluster_hosts[@]}" ]; }
+is_healthy_voter() { member_is_healthy "$1" && [ "$(etcdctl_on "$1" member list | grep -c ', started, ')" = "${#cluster_hosts[@]}" ]; }
 
-join_file_is_empty() { ! on "$1" test -s "$join_file" || fail "$1 still has join settings: $(on "$1" cat "$join_file")"; }
+join_file_is_empty() { ! on_host "$1" test -s "$join_file" || fail "$1 still has join settings: $(on_host "$1" cat "$join_file")"; }

@@ -50,7 +50,7 @@ inject_faults() {
         case $((RANDOM % 3)) in
             0) kill_agent "$name" && echo "killed $name" ;;
             1) freeze "$name" $((RANDOM % 80 + 1)) ;;
-            2) cut_off "$name" $((RANDOM % 40 + 1)) ;;
+            2) partition "$name" $((RANDOM % 40 + 1)) ;;
         esac
     done >>"$hosts_work/faults.log" 2>&1
 }
@@ -58,14 +58,14 @@ inject_faults() {
 # The watchdog kills an agent that is frozen for a minute.
 freeze() {
     echo "frozen $1 for $2 s"
-    on "$1" systemctl kill -s STOP --kill-whom=main etcd-agent
+    on_host "$1" systemctl kill -s STOP --kill-whom=main etcd-agent
     sleep "$2"
-    on "$1" systemctl kill -s CONT --kill-whom=main etcd-agent
+    on_host "$1" systemctl kill -s CONT --kill-whom=main etcd-agent
 }
 
-cut_off() {
+partition() {
     echo "partitioned $1 for $2 s"
-    host_cut_off "$1"
+    host_disconnect "$1"
     sleep "$2"
     host_reconnect "$1"
 }
@@ -74,21 +74,21 @@ cut_off() {
 print_usage_stats() {
     local name
     for name in "${cluster_hosts[@]}"; do
-        # shellcheck disable=SC2016 # for the host's shell
-        on "$name" sh -c 'cd "/proc/$(systemctl show -P MainPID etcd-agent)" &&
+        # shellcheck disable=SC2016 # expanded on the test host
+        on_host "$name" sh -c 'cd "/proc/$(systemctl show -P MainPID etcd-agent)" &&
             printf "%4s min %4s rollouts  %s  %5.1f MiB  %3d descriptors  %3d threads\n" "$1" "$2" "$(hostname)" \
                 "$(awk "/^VmRSS/ { print \$2 / 1024 }" status)" "$(ls fd | wc -l)" "$(ls task | wc -l)"' sh "$1" "$2"
     done
 }
 
 # Checks the latest report for overlapping outages and lost writes.
-no_harm() {
-    ! grep -q '^together ' <<<"$watched" || fail "two members were down at once: $watched" || return 1
-    grep -qx 'lost 0' <<<"$watched" || fail "acknowledged writes were lost: $watched"
+check_invariants() {
+    ! grep -q '^overlap ' <<<"$report" || fail "two members were down at once: $report" || return 1
+    grep -qx 'lost 0' <<<"$report" || fail "acknowledged writes were lost: $report"
 }
 
 main() {
-    local minutes=120 faults='' begun reports=0 rollouts=0 next status=0
+    local minutes=120 faults='' start_time reports=0 rollouts=0 next status=0
     while [ $# -gt 0 ]; do
         case $1 in
             --help | -h) usage; exit 0 ;;
@@ -97,24 +97,24 @@ main() {
             *) usage >&2; exit 2 ;;
         esac
     done
-    stage 3.4 debian 3
-    scenario_install_and_it_works || die "the package does not work"
-    watch_start || die "the observer is not running"
-    watch_report || die "the observer is not running"
-    begun=$SECONDS
+    setup_cluster 3.4 debian 3
+    scenario_install || die "the package does not work"
+    start_observer || die "the observer is not running"
+    collect_report || die "the observer is not running"
+    start_time=$SECONDS
     print_usage_stats 0 0
     if [ -n "$faults" ]; then
         touch "$hosts_work/faults"
         inject_faults &
         faults=$!
     fi
-    while [ $((SECONDS - begun)) -lt $((60 * minutes)) ] && [ "$status" = 0 ]; do
+    while [ $((SECONDS - start_time)) -lt $((60 * minutes)) ] && [ "$status" = 0 ]; do
         next=$((SECONDS + 60))
         rollout && rollouts=$((rollouts + 1)) || status=1
-        if [ $(((SECONDS - begun) / 300)) -gt "$reports" ]; then
-            reports=$(((SECONDS - begun) / 300))
+        if [ $(((SECONDS - start_time) / 300)) -gt "$reports" ]; then
+            reports=$(((SECONDS - start_time) / 300))
             print_usage_stats $((5 * reports)) "$rollouts"
-            watch_report && no_harm || status=1
+            collect_report && check_invariants || status=1
         fi
         [ -n "$faults" ] || [ "$SECONDS" -ge "$next" ] || sleep $((next - SECONDS))
     done
@@ -123,8 +123,8 @@ main() {
         wait "$faults"
         awk '{ count[$1]++ } END { for (fault in count) print fault, count[fault] }' "$hosts_work/faults.log"
     fi
-    becomes_calm && watch_report && no_harm || status=1
-    print_usage_stats $(((SECONDS - begun) / 60)) "$rollouts"
+    await_idle_cluster && collect_report && check_invariants || status=1
+    print_usage_stats $(((SECONDS - start_time) / 60)) "$rollouts"
     exit "$status"
 }
 

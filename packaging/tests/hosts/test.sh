@@ -40,12 +40,12 @@ all_scenarios() {
 }
 
 # selected_scenarios LAYOUT VERSION: prints the scenarios to run, in order.
-chosen_scenarios() {
+selected_scenarios() {
     if [ "${#names[@]}" -gt 0 ]; then
-        all_scenarios | grep -Fx "$(printf '%s\n' install_and_it_works "${names[@]}")"
+        all_scenarios | grep -Fx "$(printf '%s\n' install "${names[@]}")"
     elif [ "$1" = kubespray ]; then
-        all_scenarios | grep -Fx -e install_and_it_works -e the_agent_may_do_no_more_than_it_needs -e rolling_restart_under_load \
-            -e a_rolled_back_member_is_recovered_under_load -e cluster_rebuilt_from_the_only_disk_that_is_left
+        all_scenarios | grep -Fx -e install -e least_privilege -e rolling_restart_under_load \
+            -e recover_rolled_back_member -e rebuild_from_last_disk
     elif [ "$all" = yes ]; then
         # This scenario upgrades from 3.4.
         all_scenarios | if [ "$2" = 3.4 ]; then cat; else grep -v '^upgrade_'; fi
@@ -55,22 +55,22 @@ chosen_scenarios() {
 }
 
 # Timeout of each scenario, in seconds.
-scenario_limit=300
+scenario_timeout=300
 
 run_scenario() {
     local started=$SECONDS
     if [ "$(remaining_seconds)" -le 0 ]; then
-        say "SKIPPED (run timed out): $1"
+        log "SKIPPED (run timed out): $1"
         failures=$((failures + 1))
         return 1
     fi
-    say "--- $1"
-    if within "$(remaining_seconds $scenario_limit)" run_and_verify "$1"; then
-        say "    passed, $((SECONDS - started)) s"
+    log "--- $1"
+    if run_with_timeout "$(remaining_seconds $scenario_timeout)" run_and_verify "$1"; then
+        log "    passed, $((SECONDS - started)) s"
     else
-        say "FAILED: $1, $((SECONDS - started)) s"
+        log "FAILED: $1, $((SECONDS - started)) s"
         failures=$((failures + 1))
-        within 60 tell_state
+        run_with_timeout 60 print_host_state
         return 1
     fi
 }
@@ -83,29 +83,29 @@ remaining_seconds() {
 
 # run_and_verify SCENARIO: runs the scenario and checks the invariants that apply to all scenarios.
 run_and_verify() {
-    local down=() calm_by=cluster_is_idle status=0
-    watch_report || return 1
-    "scenario_$1" && { await 120 "$calm_by" || fail "the cluster did not become healthy and idle: $said"; } || status=1
-    watch_report || status=1
-    say "    ${watched//$'\n'/$'\n    '}"
-    were_down "${down[@]}" && [ "$status" = 0 ]
+    local expected_down=() final_check=cluster_is_idle status=0
+    collect_report || return 1
+    "scenario_$1" && { await 120 "$final_check" || fail "the cluster did not become healthy and idle: $output"; } || status=1
+    collect_report || status=1
+    log "    ${report//$'\n'/$'\n    '}"
+    assert_outages "${expected_down[@]}" && [ "$status" = 0 ]
 }
 
 # Prints the state of the hosts for debugging.
-tell_state() {
+print_host_state() {
     local name
     for name in "${cluster_hosts[@]}"; do
-        say "    === $name"
-        on "$name" systemctl status etcd etcd-agent etcd-agent-rescue.timer --no-pager -n 0 2>&1 | grep -E '●|Active|Status' >&2
-        on "$name" journalctl --no-pager -o short-precise -n 15 -u etcd-agent | cut -c1-240 >&2
+        log "    === $name"
+        on_host "$name" systemctl status etcd etcd-agent etcd-agent-rescue.timer --no-pager -n 0 2>&1 | grep -E '●|Active|Status' >&2
+        on_host "$name" journalctl --no-pager -o short-precise -n 15 -u etcd-agent | cut -c1-240 >&2
     done
 }
 
 # Replaces all hosts, so that a failed scenario does not affect the next one.
-new_hosts() {
+recreate_hosts() {
     local name
     for name in "${cluster_hosts[@]}"; do host_destroy "$name"; done
-    cluster_create "$layout" "$count" "$programs" && cluster_boot && on_each install_agent && becomes_calm
+    cluster_create "$layout" "$count" "$etcd_binaries" && cluster_boot && for_each_host install_agent && await_idle_cluster
 }
 
 main() {
@@ -127,15 +127,15 @@ main() {
     [[ $count = [3-5] && $layout = @(debian|kubespray) ]] || { usage >&2; exit 2; }
     failures=0
     deadline=$((SECONDS + 60 * limit))
-    stage "$version" "$layout" "$count"
-    watch_start || die "cannot start the workload"
-    say "$count hosts with etcd $version and the layout $layout are up after $((SECONDS - started)) s"
-    mapfile -t selected < <(chosen_scenarios "$layout" "$version")
+    setup_cluster "$version" "$layout" "$count"
+    start_observer || die "cannot start the workload"
+    log "$count hosts with etcd $version and the layout $layout are up after $((SECONDS - started)) s"
+    mapfile -t selected < <(selected_scenarios "$layout" "$version")
     for name in "${selected[@]}"; do
-        run_scenario "$name" || [ "$name" = "${selected[-1]}" ] || [ "$(remaining_seconds)" -le 0 ] || within "$(remaining_seconds 300)" new_hosts ||
-            { say "cannot recreate the hosts"; deadline=$SECONDS; }
+        run_scenario "$name" || [ "$name" = "${selected[-1]}" ] || [ "$(remaining_seconds)" -le 0 ] || run_with_timeout "$(remaining_seconds 300)" recreate_hosts ||
+            { log "cannot recreate the hosts"; deadline=$SECONDS; }
     done
-    say "$((SECONDS - started)) s, ${#selected[@]} scenarios, $failures failed"
+    log "$((SECONDS - started)) s, ${#selected[@]} scenarios, $failures failed"
     [ "$failures" = 0 ]
 }
 
