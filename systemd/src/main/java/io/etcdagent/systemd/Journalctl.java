@@ -16,47 +16,47 @@ import java.util.Optional;
 public final class Journalctl {
 
     /** How many entries a follower reads at once. */
-    static final int ENTRIES = 1000;
+    static final int PAGE_SIZE = 1000;
 
-    private static final String CURSOR = "-- cursor: ";
+    private static final String CURSOR_PREFIX = "-- cursor: ";
 
     private final String program;
-    private final Duration deadline;
+    private final Duration timeout;
 
-    /** @param deadline of each call */
-    public Journalctl(Duration deadline) {
-        this("journalctl", deadline);
+    /** @param timeout of each call */
+    public Journalctl(Duration timeout) {
+        this("journalctl", timeout);
     }
 
     /** @param program runs instead of {@code journalctl}, for tests */
-    public Journalctl(String program, Duration deadline) {
+    public Journalctl(String program, Duration timeout) {
         this.program = program;
-        this.deadline = deadline;
+        this.timeout = timeout;
     }
 
     /** The newest lines of a unit, and of systemd about it, the oldest first; none if it never logged anything. */
     public List<String> tail(UnitName unit, int lines) throws SystemdException {
-        String what = "the journal of " + unit;
-        Command.Result result = run(what, List.of("--output=cat", "--lines=" + lines, "--unit=" + unit));
+        String description = "the journal of " + unit;
+        Command.Result result = run(description, List.of("--output=cat", "--lines=" + lines, "--unit=" + unit));
         if (!result.succeeded()) {
-            throw refused(what, result);
+            throw readFailure(description, result);
         }
-        return newest(result.stdout().lines().toList(), lines);
+        return lastLines(result.stdout().lines().toList(), lines);
     }
 
     /** The newest lines of one run, the oldest first; none if it wrote nothing, or if its log is gone. */
-    public List<String> tailOfRun(String invocation, int lines) throws SystemdException {
-        return newest(page(invocation, lines, Optional.empty()).lines(), lines);
+    public List<String> tailInvocation(String invocationId, int lines) throws SystemdException {
+        return lastLines(readPage(invocationId, lines, Optional.empty()).lines(), lines);
     }
 
     /** One message can have several lines, so there may be more lines than requested. */
-    private static List<String> newest(List<String> all, int lines) {
-        return List.copyOf(all.subList(Math.max(0, all.size() - lines), all.size()));
+    private static List<String> lastLines(List<String> allLines, int lines) {
+        return List.copyOf(allLines.subList(Math.max(0, allLines.size() - lines), allLines.size()));
     }
 
     /** Follows the log of one run. */
-    public Follower follow(String invocation) {
-        return new Follower(invocation);
+    public Follower follow(String invocationId) {
+        return new Follower(invocationId);
     }
 
     /**
@@ -67,11 +67,11 @@ public final class Journalctl {
      */
     public final class Follower {
 
-        private final String invocation;
+        private final String invocationId;
         private Optional<String> cursor = Optional.empty();
 
-        private Follower(String invocation) {
-            this.invocation = invocation;
+        private Follower(String invocationId) {
+            this.invocationId = invocationId;
         }
 
         /**
@@ -80,8 +80,8 @@ public final class Journalctl {
          *
          * @throws SystemdException if the journal cannot be read; the next call returns these lines
          */
-        public List<String> newLines() throws SystemdException {
-            Page next = page(invocation, ENTRIES, cursor);
+        public List<String> readNewLines() throws SystemdException {
+            Page next = readPage(invocationId, PAGE_SIZE, cursor);
             cursor = next.cursor().or(() -> cursor);
             return next.lines();
         }
@@ -96,38 +96,39 @@ public final class Journalctl {
      * <p>This uses plain text. In JSON, journalctl omits messages that are longer than 4 KiB, and writes those with
      * colours as lists of numbers.
      */
-    private Page page(String invocation, int entries, Optional<String> after) throws SystemdException {
-        String what = "the journal of the run " + invocation;
+    private Page readPage(String invocationId, int entries, Optional<String> after) throws SystemdException {
+        String description = "the journal of the run " + invocationId;
         List<String> options = new ArrayList<>(List.of("--output=cat", "--show-cursor", "--lines=" + entries));
         after.ifPresent(cursor -> options.add("--after-cursor=" + cursor));
-        options.add("_SYSTEMD_INVOCATION_ID=" + invocation);
-        Command.Result result = run(what, options);
+        options.add("_SYSTEMD_INVOCATION_ID=" + invocationId);
+        Command.Result result = run(description, options);
         // With --show-cursor, journalctl 252 fails without a message if there is no entry.
         boolean noEntry = result.equals(new Command.Result(1, "", ""));
         if (!result.succeeded() && !noEntry) {
-            throw refused(what, result);
+            throw readFailure(description, result);
         }
         // Only the last line can be the cursor. If an earlier line looks like one, the unit wrote it.
-        List<String> printed = result.stdout().lines().toList();
-        int last = printed.size() - 1;
-        return last >= 0 && printed.get(last).startsWith(CURSOR)
+        List<String> outputLines = result.stdout().lines().toList();
+        int last = outputLines.size() - 1;
+        return last >= 0 && outputLines.get(last).startsWith(CURSOR_PREFIX)
                 ? new Page(
-                        printed.subList(0, last), Optional.of(printed.get(last).substring(CURSOR.length())))
-                : new Page(printed, Optional.empty());
+                        outputLines.subList(0, last),
+                        Optional.of(outputLines.get(last).substring(CURSOR_PREFIX.length())))
+                : new Page(outputLines, Optional.empty());
     }
 
-    private Command.Result run(String what, List<String> options) throws SystemdException {
-        List<String> words = new ArrayList<>(List.of(program, "--quiet", "--no-pager"));
-        words.addAll(options);
+    private Command.Result run(String description, List<String> options) throws SystemdException {
+        List<String> argv = new ArrayList<>(List.of(program, "--quiet", "--no-pager"));
+        argv.addAll(options);
         try {
-            return new Command(words, deadline).run();
+            return new Command(argv, timeout).run();
         } catch (IOException e) {
-            throw new SystemdException(what + " cannot be read: " + e.getMessage(), e);
+            throw new SystemdException(description + " cannot be read: " + e.getMessage(), e);
         }
     }
 
-    private static SystemdException refused(String what, Command.Result result) {
-        return new SystemdException(what + " cannot be read; that takes root or the group systemd-journal (exit "
-                + result.exit() + ": " + result.said() + ")");
+    private static SystemdException readFailure(String description, Command.Result result) {
+        return new SystemdException(description + " cannot be read; that takes root or the group systemd-journal (exit "
+                + result.exitStatus() + ": " + result.firstErrorLine() + ")");
     }
 }

@@ -14,7 +14,7 @@ import java.util.stream.Stream;
  * @param environment the assignments of {@code Environment=}, in their order
  * @param environmentFiles the files of {@code EnvironmentFile=}, in their order; each overrides all assignments before
  *     it
- * @param unset the names and assignments of {@code UnsetEnvironment=}, which are removed at the end
+ * @param unsetEnvironment the names and assignments of {@code UnsetEnvironment=}, which are removed at the end
  * @param command the words of the last {@code ExecStart=}, the program first; empty if there is none. systemctl prints
  *     them with spaces between them and without quotes, so an argument that contains a space becomes several words
  * @param mainPid the main process; 0 if none is running
@@ -28,8 +28,8 @@ public record ServiceDefinition(
         UnitName unit,
         String loadState,
         List<String> environment,
-        List<VariablesFile> environmentFiles,
-        List<String> unset,
+        List<EnvironmentFileEntry> environmentFiles,
+        List<String> unsetEnvironment,
         List<String> command,
         long mainPid,
         String user,
@@ -68,57 +68,57 @@ public record ServiceDefinition(
      * @param path a path or a pattern of paths
      * @param optional whether the service starts without it
      */
-    public record VariablesFile(String path, boolean optional) {}
+    public record EnvironmentFileEntry(String path, boolean optional) {}
 
     /** Asks systemd once. A unit that does not exist is no error; its load state says so. */
-    public static ServiceDefinition ask(Systemctl systemctl, UnitName unit) throws SystemdException {
-        Map<String, List<String>> properties = systemctl.showEveryLine(unit, PROPERTIES);
+    public static ServiceDefinition read(Systemctl systemctl, UnitName unit) throws SystemdException {
+        Map<String, List<String>> properties = systemctl.showAll(unit, PROPERTIES);
         return new ServiceDefinition(
                 unit,
-                last(properties, "LoadState"),
-                assignments(last(properties, "Environment")),
+                lastValue(properties, "LoadState"),
+                parseAssignments(lastValue(properties, "Environment")),
                 properties.getOrDefault("EnvironmentFiles", List.of()).stream()
                         .map(FILE::matcher)
                         .filter(Matcher::matches)
-                        .map(file ->
-                                new VariablesFile(file.group(1), file.group(2).equals("yes")))
+                        .map(file -> new EnvironmentFileEntry(
+                                file.group(1), file.group(2).equals("yes")))
                         .toList(),
-                assignments(last(properties, "UnsetEnvironment")),
-                command(last(properties, "ExecStart")),
-                mainPid(last(properties, "MainPID")),
-                last(properties, "User"),
-                last(properties, "Group"),
-                assignments(last(properties, "SupplementaryGroups")),
+                parseAssignments(lastValue(properties, "UnsetEnvironment")),
+                command(lastValue(properties, "ExecStart")),
+                mainPid(lastValue(properties, "MainPID")),
+                lastValue(properties, "User"),
+                lastValue(properties, "Group"),
+                parseAssignments(lastValue(properties, "SupplementaryGroups")),
                 // With "!" the directory may be missing.
-                last(properties, "WorkingDirectory").replaceFirst("^[!-]", ""),
-                last(properties, "NeedDaemonReload").equals("yes"));
+                lastValue(properties, "WorkingDirectory").replaceFirst("^[!-]", ""),
+                lastValue(properties, "NeedDaemonReload").equals("yes"));
     }
 
-    private static String last(Map<String, List<String>> properties, String name) {
+    private static String lastValue(Map<String, List<String>> properties, String name) {
         List<String> values = properties.getOrDefault(name, List.of(""));
         return values.get(values.size() - 1);
     }
 
-    private static List<String> assignments(String printed) {
+    private static List<String> parseAssignments(String output) {
         return ASSIGNMENT
-                .matcher(printed)
+                .matcher(output)
                 .results()
-                .map(word -> word.group(1) == null
-                        ? word.group()
-                        : ESCAPED.matcher(word.group(1)).replaceAll("$1"))
+                .map(match -> match.group(1) == null
+                        ? match.group()
+                        : ESCAPED.matcher(match.group(1)).replaceAll("$1"))
                 .toList();
     }
 
-    private static List<String> command(String printed) {
-        Matcher matcher = COMMAND.matcher(printed);
+    private static List<String> command(String output) {
+        Matcher matcher = COMMAND.matcher(output);
         return matcher.find()
                 ? Stream.of(matcher.group(1).split(" ", -1))
-                        .filter(word -> !word.isEmpty())
+                        .filter(argument -> !argument.isEmpty())
                         .toList()
                 : List.of();
     }
 
-    private static long mainPid(String printed) {
-        return printed.matches("\\d{1,18}") ? Long.parseLong(printed) : 0;
+    private static long mainPid(String output) {
+        return output.matches("\\d{1,18}") ? Long.parseLong(output) : 0;
     }
 }

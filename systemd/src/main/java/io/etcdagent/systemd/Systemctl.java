@@ -16,17 +16,17 @@ import java.util.stream.Stream;
 public final class Systemctl {
 
     private final String program;
-    private final Duration deadline;
+    private final Duration timeout;
 
-    /** @param deadline of each call but {@link #stop} */
-    public Systemctl(Duration deadline) {
-        this("systemctl", deadline);
+    /** @param timeout of each call but {@link #stop} */
+    public Systemctl(Duration timeout) {
+        this("systemctl", timeout);
     }
 
     /** @param program runs instead of {@code systemctl}, for tests */
-    public Systemctl(String program, Duration deadline) {
+    public Systemctl(String program, Duration timeout) {
         this.program = program;
-        this.deadline = deadline;
+        this.timeout = timeout;
     }
 
     /**
@@ -35,18 +35,18 @@ public final class Systemctl {
      * {@code LoadState} is {@code not-found}.
      */
     public Map<String, String> show(UnitName unit, List<String> properties) throws SystemdException {
-        Map<String, String> last = new LinkedHashMap<>();
-        showEveryLine(unit, properties).forEach((name, values) -> last.put(name, values.get(values.size() - 1)));
-        return last;
+        Map<String, String> lastValues = new LinkedHashMap<>();
+        showAll(unit, properties).forEach((name, values) -> lastValues.put(name, values.get(values.size() - 1)));
+        return lastValues;
     }
 
     /**
      * Properties of a unit, each with all its lines: systemctl prints a line for every file of {@code EnvironmentFiles}
      * and for every command of {@code ExecStart}. Otherwise as {@link #show}.
      */
-    public Map<String, List<String>> showEveryLine(UnitName unit, List<String> properties) throws SystemdException {
+    public Map<String, List<String>> showAll(UnitName unit, List<String> properties) throws SystemdException {
         Map<String, List<String>> values = new LinkedHashMap<>();
-        run("show", unit, List.of("--property=" + String.join(",", properties)), deadline)
+        run("show", unit, List.of("--property=" + String.join(",", properties)), timeout)
                 .lines()
                 .map(line -> line.split("=", 2))
                 .filter(property -> property.length == 2)
@@ -60,38 +60,41 @@ public final class Systemctl {
      * ready.
      */
     public void start(UnitName unit) throws SystemdException {
-        run("start", unit, List.of("--no-block"), deadline);
+        run("start", unit, List.of("--no-block"), timeout);
     }
 
     /** Stops a unit and waits until it is stopped. If the deadline passes, systemd continues to stop it. */
-    public void stop(UnitName unit, Duration wait) throws SystemdException {
-        run("stop", unit, List.of(), wait);
+    public void stop(UnitName unit, Duration stopTimeout) throws SystemdException {
+        run("stop", unit, List.of(), stopTimeout);
     }
 
     /** Restarts a unit and waits for it. A timer then begins to count from zero. */
     public void restart(UnitName unit) throws SystemdException {
-        run("restart", unit, List.of(), deadline);
+        run("restart", unit, List.of(), timeout);
     }
 
     /** Makes systemd forget that a unit failed, and how often it was started. Both can prevent a start. */
     public void resetFailed(UnitName unit) throws SystemdException {
-        run("reset-failed", unit, List.of(), deadline);
+        run("reset-failed", unit, List.of(), timeout);
     }
 
-    private String run(String verb, UnitName unit, List<String> options, Duration within) throws SystemdException {
-        List<String> words = new ArrayList<>(List.of(program, "--no-ask-password", "--no-pager", verb));
-        words.addAll(options);
-        words.addAll(List.of("--", unit.value()));
+    private String run(String verb, UnitName unit, List<String> options, Duration commandTimeout)
+            throws SystemdException {
+        List<String> argv = new ArrayList<>(List.of(program, "--no-ask-password", "--no-pager", verb));
+        argv.addAll(options);
+        argv.addAll(List.of("--", unit.value()));
         Command.Result result;
         try {
-            result = new Command(words, within).run();
+            result = new Command(argv, commandTimeout).run();
         } catch (IOException e) {
             throw new SystemdException("systemctl gave no result: " + e.getMessage(), e);
         }
         if (!result.succeeded()) {
-            String meaning =
-                    Failure.of(result).meaning.formatted(verb, unit, System.getProperty("user.name", "this user"));
-            throw new SystemdException(meaning + " (exit " + result.exit() + ": " + result.said() + ")");
+            String message = Failure.of(result)
+                    .messageFormat
+                    .formatted(verb, unit, System.getProperty("user.name", "this user"));
+            throw new SystemdException(
+                    message + " (exit " + result.exitStatus() + ": " + result.firstErrorLine() + ")");
         }
         return result.stdout();
     }
@@ -102,7 +105,7 @@ public final class Systemctl {
                 "System has not been booted with systemd|Failed to connect to .*bus|Failed to get D-Bus connection"
                         + "|Connection timed out",
                 "systemd cannot be reached to %1$s %2$s: it is not running on this host, or its bus does not answer"),
-        REFUSED(
+        ACCESS_DENIED(
                 "Interactive authentication required|Access denied|Permission denied|Not authorized",
                 "systemd does not let %3$s %1$s %2$s. The polkit rule of etcd-agent is missing, names another user or"
                         + " unit, or polkit is not running: see 'systemctl status polkit' and try 'sudo -u %3$s"
@@ -113,17 +116,18 @@ public final class Systemctl {
                 "systemd knows no unit %2$s, so it cannot %1$s it: 'systemctl list-units --all' shows all units"),
         OTHER("", "systemctl %1$s %2$s failed");
 
-        private final Pattern sign;
-        private final String meaning;
+        private final Pattern stderrPattern;
+        private final String messageFormat;
 
-        Failure(String sign, String meaning) {
-            this.sign = Pattern.compile(sign);
-            this.meaning = meaning;
+        Failure(String stderrPattern, String messageFormat) {
+            this.stderrPattern = Pattern.compile(stderrPattern);
+            this.messageFormat = messageFormat;
         }
 
         static Failure of(Command.Result result) {
             return Stream.of(values())
-                    .filter(failure -> failure.sign.matcher(result.stderr()).find())
+                    .filter(failure ->
+                            failure.stderrPattern.matcher(result.stderr()).find())
                     .findFirst()
                     .orElse(OTHER);
         }

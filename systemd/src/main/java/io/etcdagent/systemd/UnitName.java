@@ -8,11 +8,11 @@ import java.util.regex.Pattern;
  */
 public record UnitName(String value) {
 
-    private static final Pattern ONE_UNIT =
+    private static final Pattern VALID_NAME =
             Pattern.compile("[A-Za-z0-9:_.\\\\@-]{1,240}\\.(service|timer|socket|target|mount|path|slice|scope)");
 
     public UnitName {
-        if (!ONE_UNIT.matcher(value).matches()) {
+        if (!VALID_NAME.matcher(value).matches()) {
             throw new IllegalArgumentException(
                     "'" + value + "' is not the full name of a systemd unit, such as etcd.service");
         }

@@ -33,7 +33,7 @@ class AdaptScriptTest {
     @TempDir
     Path directory;
 
-    private final Map<String, String> unit = new TreeMap<>(Map.of(
+    private final Map<String, String> unitProperties = new TreeMap<>(Map.of(
             "Id", "etcd.service",
             "LoadState", "loaded",
             "User", "etcd",
@@ -43,86 +43,86 @@ class AdaptScriptTest {
     private Path root;
 
     /** The exit status of {@code systemctl daemon-reload}. */
-    private int reload;
+    private int reloadExitStatus;
 
     @BeforeEach
-    void makeRoot() throws IOException {
+    void createRoot() throws IOException {
         root = Files.createDirectories(directory.resolve("root"));
         Files.createDirectories(root.resolve("etc/default"));
         Files.createDirectories(directory.resolve("bin"));
     }
 
     @Test
-    void forDebiansUnitItWritesTheUserAndTheRule() throws Exception {
-        assertEquals(0, adapt().exit());
+    void adapt_debianUnit_writesUserAndPolkitRule() throws Exception {
+        assertEquals(0, adapt().exitStatus());
 
-        assertEquals(List.of(RULE, AGENT, JOIN), files());
+        assertEquals(List.of(RULE, AGENT, JOIN), generatedFiles());
         assertTrue(read(AGENT).contains("\n[Service]\nUser=etcd\n"), read(AGENT));
         assertTrue(read(RULE).contains("subject.user != \"etcd\""), read(RULE));
         assertTrue(read(RULE).contains("[\"etcd.service\", \"etcd-agent-rescue.timer\"]"), read(RULE));
     }
 
     @Test
-    void systemdReloadsItsUnitsOncePerChange() throws Exception {
-        systemdRuns();
+    void adapt_repeated_reloadsOnlyOnChange() throws Exception {
+        simulateRunningSystemd();
 
         Command.Result first = adapt();
-        Command.Result again = adapt();
+        Command.Result second = adapt();
 
-        assertEquals(1, reloads());
-        assertFalse(again.stdout().contains("wrote"), again.stdout());
+        assertEquals(1, reloadCount());
+        assertFalse(second.stdout().contains("wrote"), second.stdout());
         assertTrue(
                 first.stdout().contains("systemd has reloaded its units; next: systemctl restart etcd-agent\n"),
                 first.stdout());
 
         Command.Result removed = adapt("--remove");
-        assertEquals(2, reloads());
+        assertEquals(2, reloadCount());
         assertTrue(removed.stdout().endsWith("systemd has reloaded its units\n"), removed.stdout());
     }
 
     /** polkit notices a change of its rules by itself, and the agent's unit has not changed. */
     @Test
-    void aChangedRuleAloneReloadsNothing() throws Exception {
-        systemdRuns();
+    void adapt_onlyRuleChanged_doesNotReload() throws Exception {
+        simulateRunningSystemd();
         adapt();
-        unit.put("Id", "etcd2.service");
+        unitProperties.put("Id", "etcd2.service");
 
         assertTrue(adapt().stdout().contains("wrote /" + RULE));
 
-        assertEquals(1, reloads());
+        assertEquals(1, reloadCount());
     }
 
     @Test
-    void withoutARunningSystemdNothingIsReloadedAndThatIsNoFailure() throws Exception {
+    void adapt_systemdNotRunning_skipsReload() throws Exception {
         Command.Result result = adapt();
 
-        assertEquals(0, result.exit());
-        assertEquals(0, reloads());
+        assertEquals(0, result.exitStatus());
+        assertEquals(0, reloadCount());
         assertTrue(result.stdout().endsWith("systemd is not running here, and will read its units when it starts\n"));
     }
 
     @Test
-    void aFailedReloadIsNoFailureAndTheRemedyIsNamed() throws Exception {
-        systemdRuns();
-        reload = 1;
+    void adapt_reloadFails_succeedsAndPrintsCommand() throws Exception {
+        simulateRunningSystemd();
+        reloadExitStatus = 1;
 
         Command.Result result = adapt();
 
-        assertEquals(0, result.exit());
-        assertEquals(1, reloads());
+        assertEquals(0, result.exitStatus());
+        assertEquals(1, reloadCount());
         assertTrue(
                 result.stdout().endsWith("; next: systemctl daemon-reload && systemctl restart etcd-agent\n"),
                 result.stdout());
     }
 
     @Test
-    void whereEtcdIsRootTheAgentIsRootWithTwoCapabilitiesAndNeedsNoRule() throws Exception {
+    void adapt_rootUnit_limitsCapabilitiesAndRemovesRule() throws Exception {
         adapt();
-        unit.put("User", "");
+        unitProperties.put("User", "");
 
-        assertEquals(0, adapt().exit());
+        assertEquals(0, adapt().exitStatus());
 
-        assertEquals(List.of(AGENT, JOIN), files());
+        assertEquals(List.of(AGENT, JOIN), generatedFiles());
         assertTrue(
                 read(AGENT).contains("\nUser=root\nGroup=root\n")
                         && read(AGENT).contains("\nCapabilityBoundingSet=CAP_DAC_READ_SEARCH CAP_SYS_PTRACE\n"),
@@ -130,9 +130,9 @@ class AdaptScriptTest {
     }
 
     @Test
-    void theGroupsByWhichEtcdReadsItsCertificatesAreTakenOver() throws Exception {
-        unit.put("Group", "etcdgroup");
-        unit.put("SupplementaryGroups", "ssl-cert certs");
+    void adapt_unitWithGroups_copiesGroups() throws Exception {
+        unitProperties.put("Group", "etcdgroup");
+        unitProperties.put("SupplementaryGroups", "ssl-cert certs");
 
         adapt();
 
@@ -142,8 +142,8 @@ class AdaptScriptTest {
 
     /** systemd reads the file as root, so etcd's user may change its content, but must not replace it. */
     @Test
-    void theFileForAJoinIsEtcdsAndItsDirectoryRoots() throws Exception {
-        systemdRuns();
+    void adapt_joinFile_ownedByEtcdUserInRootDirectory() throws Exception {
+        simulateRunningSystemd();
 
         adapt();
 
@@ -152,18 +152,18 @@ class AdaptScriptTest {
                         "d /var/lib/etcd-agent-join 0755 root root -",
                         "f /var/lib/etcd-agent-join/etcd.env 0640 etcd root -"),
                 read(JOIN).lines().filter(line -> !line.startsWith("#")).toList());
-        assertEquals(List.of("--root=" + root + " --create " + root.resolve(JOIN)), made());
+        assertEquals(List.of("--root=" + root + " --create " + root.resolve(JOIN)), tmpfilesInvocations());
 
-        unit.put("User", "");
+        unitProperties.put("User", "");
         adapt();
 
         assertTrue(read(JOIN).contains("\nf /var/lib/etcd-agent-join/etcd.env 0640 root root -\n"), read(JOIN));
-        assertEquals(2, made().size());
+        assertEquals(2, tmpfilesInvocations().size());
     }
 
     @Test
-    void theSandboxIsOpenedWhereTheAgentFindsTheData() throws Exception {
-        dataPaths("echo /var/lib/etcd; echo /srv/wal-1");
+    void adapt_dataPaths_becomeReadWritePaths() throws Exception {
+        stubDataPaths("echo /var/lib/etcd; echo /srv/wal-1");
 
         adapt();
 
@@ -183,25 +183,25 @@ class AdaptScriptTest {
                 "echo /%h",
                 "printf '/a\\nUser=root\\n'"
             })
-    void invalidPathsAreLeftOutAndThatIsNoFailure(String script) throws Exception {
-        dataPaths(script);
+    void adapt_invalidDataPaths_omitsThemAndSucceeds(String script) throws Exception {
+        stubDataPaths(script);
 
         Command.Result result = adapt();
 
-        assertEquals(0, result.exit());
+        assertEquals(0, result.exitStatus());
         assertFalse(read(AGENT).contains("ReadWritePaths"), read(AGENT));
         assertTrue(result.stdout().contains("where etcd.service has its data is not known"), result.stdout());
     }
 
     @Test
-    void aUnitOfAnotherNameGetsItsRescueAndItsDropInAndLosesThemAgain() throws Exception {
+    void adapt_customUnitName_addsAndRemovesDropIns() throws Exception {
         configure("# ETCD_AGENT_UNIT=no.service\nETCD_AGENT_UNIT=first.service\nETCD_AGENT_UNIT='my-etcd.service'\n");
-        unit.put("Id", "my-etcd.service");
+        unitProperties.put("Id", "my-etcd.service");
         String dropIn = "etc/systemd/system/my-etcd.service.d/etcd-agent.conf";
 
-        assertEquals(0, adapt().exit());
+        assertEquals(0, adapt().exitStatus());
 
-        assertEquals(List.of(RULE, RESCUE, AGENT, dropIn, JOIN), files());
+        assertEquals(List.of(RULE, RESCUE, AGENT, dropIn, JOIN), generatedFiles());
         assertEquals(
                 List.of(
                         "[Service]",
@@ -213,14 +213,14 @@ class AdaptScriptTest {
         assertTrue(read(RULE).contains("[\"my-etcd.service\", "), read(RULE));
 
         configure("");
-        unit.put("Id", "etcd.service");
+        unitProperties.put("Id", "etcd.service");
         adapt();
-        assertEquals(List.of(RULE, AGENT, JOIN), files());
+        assertEquals(List.of(RULE, AGENT, JOIN), generatedFiles());
     }
 
     @Test
-    void theRuleNamesTheUnitThatAnAliasStandsFor() throws Exception {
-        unit.put("Id", "etcd2.service");
+    void adapt_unitAlias_usesPrimaryNameInRule() throws Exception {
+        unitProperties.put("Id", "etcd2.service");
 
         adapt();
 
@@ -229,40 +229,40 @@ class AdaptScriptTest {
 
     /** A rule for a unit that does not exist would let etcd's user create it. */
     @Test
-    void withoutAUnitNothingStaysAndThatIsNoFailure() throws Exception {
+    void adapt_missingUnit_removesGeneratedFiles() throws Exception {
         adapt();
-        unit.put("LoadState", "not-found");
+        unitProperties.put("LoadState", "not-found");
 
         Command.Result result = adapt();
 
-        assertEquals(0, result.exit());
+        assertEquals(0, result.exitStatus());
         assertTrue(result.stdout().contains("systemd has no etcd.service here"), result.stdout());
-        assertEquals(List.of(), files());
+        assertEquals(List.of(), generatedFiles());
     }
 
     @ParameterizedTest
     @ValueSource(strings = {"masked", "bad-setting", "error"})
-    void aUnitThatCannotBeLoadedNowIsStillTheOne(String state) throws Exception {
+    void adapt_unloadableUnit_failsAndKeepsFiles(String state) throws Exception {
         adapt();
-        List<String> before = files();
-        unit.put("LoadState", state);
+        List<String> before = generatedFiles();
+        unitProperties.put("LoadState", state);
 
-        assertEquals(1, adapt().exit());
-        assertEquals(before, files());
+        assertEquals(1, adapt().exitStatus());
+        assertEquals(before, generatedFiles());
     }
 
     @Test
-    void whereSystemdDoesNotAnswerNothingIsChanged() throws Exception {
+    void adapt_systemctlFails_changesNothing() throws Exception {
         adapt();
-        List<String> before = files();
-        unit.clear();
+        List<String> before = generatedFiles();
+        unitProperties.clear();
 
-        assertEquals(0, adapt().exit());
-        assertEquals(before, files());
+        assertEquals(0, adapt().exitStatus());
+        assertEquals(before, generatedFiles());
     }
 
     @Test
-    void aFileOfSomebodyElseIsLeftAlone() throws Exception {
+    void adapt_manuallyWrittenFile_isPreserved() throws Exception {
         Files.createDirectories(root.resolve(AGENT).getParent());
         Files.writeString(root.resolve(AGENT), "[Service]\nUser=me\n");
 
@@ -270,75 +270,75 @@ class AdaptScriptTest {
         assertEquals("[Service]\nUser=me\n", read(AGENT));
 
         adapt("--remove");
-        assertEquals(List.of(AGENT), files());
+        assertEquals(List.of(AGENT), generatedFiles());
     }
 
     @Test
-    void whatItWroteItTakesAway() throws Exception {
+    void remove_deletesGeneratedFiles() throws Exception {
         configure("ETCD_AGENT_UNIT=my-etcd.service");
         adapt();
 
-        assertEquals(0, adapt("--remove").exit());
+        assertEquals(0, adapt("--remove").exitStatus());
 
-        assertEquals(List.of(), files());
+        assertEquals(List.of(), generatedFiles());
         assertFalse(Files.exists(root.resolve(AGENT).getParent()));
     }
 
     @ParameterizedTest
     @ValueSource(strings = {"etcd", "etcd.timer", ".service", "a/b.service", "x\"];evil().service", "$(id).service"})
-    void aNameThatIsNotThatOfAServiceIsRefused(String name) throws Exception {
+    void adapt_invalidUnitName_fails(String name) throws Exception {
         configure("ETCD_AGENT_UNIT=" + name + "\n");
 
         Command.Result result = adapt();
 
-        assertEquals(1, result.exit(), result.stdout());
-        assertEquals(List.of(), files());
+        assertEquals(1, result.exitStatus(), result.stdout());
+        assertEquals(List.of(), generatedFiles());
     }
 
     /** Without a name it would count as root. */
     @Test
-    void aUserNumberWithoutANameIsAFailureAndNothingIsWritten() throws Exception {
-        unit.put("User", "4000000001");
+    void adapt_uidWithoutName_failsWithoutWriting() throws Exception {
+        unitProperties.put("User", "4000000001");
 
-        assertEquals(1, adapt().exit());
-        assertEquals(List.of(), files());
+        assertEquals(1, adapt().exitStatus());
+        assertEquals(List.of(), generatedFiles());
     }
 
     @Test
-    void aDynamicUserIsRefusedWithTheRemedyAndUnitsAreReloaded() throws Exception {
-        systemdRuns();
+    void adapt_dynamicUser_failsAndRemovesGeneratedFiles() throws Exception {
+        simulateRunningSystemd();
         adapt();
-        unit.put("DynamicUser", "yes");
+        unitProperties.put("DynamicUser", "yes");
 
         Command.Result result = adapt();
 
-        assertEquals(1, result.exit());
+        assertEquals(1, result.exitStatus());
         assertTrue(result.stderr().contains("systemctl edit etcd.service"), result.stderr());
-        assertEquals(List.of(), files());
-        assertEquals(2, reloads());
+        assertEquals(List.of(), generatedFiles());
+        assertEquals(2, reloadCount());
     }
 
-    private void systemdRuns() throws IOException {
+    private void simulateRunningSystemd() throws IOException {
         Files.createDirectories(root.resolve("run/systemd/system"));
     }
 
     /** The arguments of each call of {@code systemd-tmpfiles}. */
-    private List<String> made() throws IOException {
+    private List<String> tmpfilesInvocations() throws IOException {
         return Files.readAllLines(directory.resolve("tmpfiles"));
     }
 
-    private void dataPaths(String script) throws IOException {
+    private void stubDataPaths(String script) throws IOException {
         Path agent = root.resolve("usr/lib/etcd-agent/etcd-agent");
         Files.createDirectories(agent.getParent());
-        program(agent, "[ \"$*\" = --data-paths ] || exit 9\n" + script + "\n");
+        writeScript(agent, "[ \"$*\" = --data-paths ] || exit 9\n" + script + "\n");
     }
 
-    private static void program(Path path, String script) throws IOException {
+    private static void writeScript(Path path, String script) throws IOException {
         Files.writeString(path, "#!/bin/sh\n" + script);
         Files.setPosixFilePermissions(path, PosixFilePermissions.fromString("rwxr-xr-x"));
     }
 
-    private long reloads() throws IOException {
+    private long reloadCount() throws IOException {
         Path log = directory.resolve("reloads");
         return Files.exists(log) ? Files.readAllLines(log).size() : 0;
     }
@@ -348,19 +348,20 @@ class AdaptScriptTest {
     }
 
     private Command.Result adapt(String... options) throws Exception {
-        program(directory.resolve("bin/systemd-tmpfiles"), "echo \"$*\" >>'" + directory.resolve("tmpfiles") + "'\n");
+        writeScript(
+                directory.resolve("bin/systemd-tmpfiles"), "echo \"$*\" >>'" + directory.resolve("tmpfiles") + "'\n");
         StringBuilder systemctl = new StringBuilder();
         systemctl.append("if [ \"$*\" = daemon-reload ]; then echo >>'");
-        systemctl.append(directory.resolve("reloads")).append("'; exit ").append(reload);
+        systemctl.append(directory.resolve("reloads")).append("'; exit ").append(reloadExitStatus);
         systemctl.append("; fi\n");
-        unit.forEach((name, value) -> systemctl.append("echo '" + name + "=" + value + "'\n"));
-        systemctl.append("exit ").append(unit.isEmpty() ? 1 : 0).append('\n');
-        program(directory.resolve("bin/systemctl"), systemctl.toString());
-        List<String> words = new ArrayList<>(List.of(
+        unitProperties.forEach((name, value) -> systemctl.append("echo '" + name + "=" + value + "'\n"));
+        systemctl.append("exit ").append(unitProperties.isEmpty() ? 1 : 0).append('\n');
+        writeScript(directory.resolve("bin/systemctl"), systemctl.toString());
+        List<String> argv = new ArrayList<>(List.of(
                 "env", "PATH=" + directory.resolve("bin") + ":" + System.getenv("PATH"), "sh", SCRIPT.toString()));
-        words.addAll(List.of("--root", root.toString()));
-        words.addAll(List.of(options));
-        return new Command(words, Duration.ofSeconds(30)).run();
+        argv.addAll(List.of("--root", root.toString()));
+        argv.addAll(List.of(options));
+        return new Command(argv, Duration.ofSeconds(30)).run();
     }
 
     private String read(String file) throws IOException {
@@ -368,9 +369,9 @@ class AdaptScriptTest {
     }
 
     /** All files except the settings and the agent. */
-    private List<String> files() throws IOException {
-        try (Stream<Path> all = Files.walk(root)) {
-            return all.filter(Files::isRegularFile)
+    private List<String> generatedFiles() throws IOException {
+        try (Stream<Path> paths = Files.walk(root)) {
+            return paths.filter(Files::isRegularFile)
                     .map(file -> root.relativize(file).toString())
                     .filter(file -> !file.startsWith("etc/default/") && !file.startsWith("usr/"))
                     .sorted()

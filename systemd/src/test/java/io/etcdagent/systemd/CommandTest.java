@@ -22,39 +22,39 @@ import org.junit.jupiter.api.io.TempDir;
 
 class CommandTest {
 
-    private static final Duration AMPLE = Duration.ofSeconds(30);
+    private static final Duration TIMEOUT = Duration.ofSeconds(30);
 
     @TempDir
     Path directory;
 
     @Test
-    void resultHasExitStatusAndBothOutputs() throws Exception {
-        Command.Result result = shell("echo out; echo err >&2; exit 3", AMPLE).run();
+    void run_returnsExitStatusAndOutput() throws Exception {
+        Command.Result result = shell("echo out; echo err >&2; exit 3", TIMEOUT).run();
 
         assertEquals(new Command.Result(3, "out\n", "err\n"), result);
         assertFalse(result.succeeded());
     }
 
     @Test
-    void argumentsReachTheProgramUnchanged() throws Exception {
-        List<String> words = List.of("printf", "%s|", "a b", "$HOME", "*", "");
+    void run_passesArgumentsVerbatim() throws Exception {
+        List<String> argv = List.of("printf", "%s|", "a b", "$HOME", "*", "");
 
-        assertEquals("a b|$HOME|*||", new Command(words, AMPLE).run().stdout());
+        assertEquals("a b|$HOME|*||", new Command(argv, TIMEOUT).run().stdout());
     }
 
     @Test
-    void programPrintsInTheSameLanguageAndTimeZoneEverywhere() throws Exception {
-        assertEquals("C UTC\n", shell("echo $LC_ALL $TZ", AMPLE).run().stdout());
+    void run_setsLocaleAndTimeZone() throws Exception {
+        assertEquals("C UTC\n", shell("echo $LC_ALL $TZ", TIMEOUT).run().stdout());
     }
 
     @Test
-    void inputIsEmpty() throws Exception {
-        assertEquals("", new Command(List.of("cat"), AMPLE).run().stdout());
+    void run_providesEmptyStdin() throws Exception {
+        assertEquals("", new Command(List.of("cat"), TIMEOUT).run().stdout());
     }
 
     @Test
-    void fullErrorPipeDoesNotHoldUpTheProgram() throws Exception {
-        Command.Result result = shell("head -c 1000000 /dev/zero | tr '\\0' e >&2; echo done", AMPLE)
+    void run_largeStderr_doesNotBlock() throws Exception {
+        Command.Result result = shell("head -c 1000000 /dev/zero | tr '\\0' e >&2; echo done", TIMEOUT)
                 .run();
 
         assertEquals("done\n", result.stdout());
@@ -62,54 +62,54 @@ class CommandTest {
     }
 
     @Test
-    void everythingPrintedJustBeforeTheEndIsThere() throws Exception {
+    void run_outputJustBeforeExit_isCaptured() throws Exception {
         String script = "head -c 65536 /dev/zero | tr '\\0' o; head -c 65536 /dev/zero | tr '\\0' e >&2";
 
         for (int run = 0; run < 10; run++) {
-            Command.Result result = shell(script, AMPLE).run();
+            Command.Result result = shell(script, TIMEOUT).run();
             assertEquals(65_536, result.stdout().length());
             assertEquals(65_536, result.stderr().length());
         }
     }
 
     @Test
-    void ofMoreThanTheLimitTheNewestIsKept() throws Exception {
-        String printed = shell("yes | head -c 5000000; echo done", AMPLE).run().stdout();
+    void run_outputOverLimit_keepsTail() throws Exception {
+        String output = shell("yes | head -c 5000000; echo done", TIMEOUT).run().stdout();
 
-        assertEquals(Command.MOST_BYTES, printed.length());
-        assertTrue(printed.endsWith("y\ndone\n"));
+        assertEquals(Command.MAX_OUTPUT_BYTES, output.length());
+        assertTrue(output.endsWith("y\ndone\n"));
     }
 
     @Test
-    void floodOfMessagesDoesNotHideTheDeadline() {
-        Command endless = shell("exec yes >&2", Duration.ofMillis(300));
+    void run_continuousOutput_stillTimesOut() {
+        Command command = shell("exec yes >&2", Duration.ofMillis(300));
 
-        IOException e = assertThrows(IOException.class, endless::run);
+        IOException e = assertThrows(IOException.class, command::run);
 
         assertTrue(message(e).contains("did not end within 300 ms"), message(e));
     }
 
     @Test
-    void grandchildThatKeepsThePipesOpenIsNotWaitedFor() throws Exception {
+    void run_grandchildHoldsPipes_doesNotWait() throws Exception {
         long start = System.nanoTime();
-        Command.Result result = shell("sleep 600 & echo $!", AMPLE).run();
-        Duration took = Duration.ofNanos(System.nanoTime() - start);
+        Command.Result result = shell("sleep 600 & echo $!", TIMEOUT).run();
+        Duration elapsed = Duration.ofNanos(System.nanoTime() - start);
         ProcessHandle.of(Long.parseLong(result.stdout().strip())).ifPresent(ProcessHandle::destroyForcibly);
 
-        assertTrue(took.toSeconds() < 60, took.toString());
+        assertTrue(elapsed.toSeconds() < 60, elapsed.toString());
     }
 
     @Test
-    void interruptedThreadKillsTheProgramWithItsChildren() throws Exception {
+    void run_interrupted_killsProcessTree() throws Exception {
         Path pids = directory.resolve("pids");
-        Command endless =
-                shell("sleep 600 & echo $$ $! > " + pids + ".new; mv " + pids + ".new " + pids + "; wait", AMPLE);
+        Command command =
+                shell("sleep 600 & echo $$ $! > " + pids + ".new; mv " + pids + ".new " + pids + "; wait", TIMEOUT);
         AtomicReference<@Nullable IOException> thrown = new AtomicReference<>();
-        CountDownLatch stayedInterrupted = new CountDownLatch(1);
+        CountDownLatch interruptPreserved = new CountDownLatch(1);
         Thread thread = new Thread(() -> {
-            thrown.set(assertThrows(IOException.class, endless::run));
+            thrown.set(assertThrows(IOException.class, command::run));
             if (Thread.currentThread().isInterrupted()) {
-                stayedInterrupted.countDown();
+                interruptPreserved.countDown();
             }
         });
         thread.start();
@@ -117,19 +117,19 @@ class CommandTest {
 
         thread.interrupt();
 
-        assertTrue(stayedInterrupted.await(60, TimeUnit.SECONDS));
+        assertTrue(interruptPreserved.await(60, TimeUnit.SECONDS));
         assertTrue(message(Objects.requireNonNull(thrown.get())).contains("given up"));
         try (Scanner scanner = new Scanner(pids, UTF_8)) {
-            assertGone(scanner.nextLong());
-            assertGone(scanner.nextLong());
+            assertExited(scanner.nextLong());
+            assertExited(scanner.nextLong());
         }
     }
 
     @Test
-    void programThatIsNotThereIsNamed() {
-        Command missing = new Command(List.of("no-such-program-here"), AMPLE);
+    void run_missingProgram_namesIt() {
+        Command command = new Command(List.of("no-such-program-here"), TIMEOUT);
 
-        IOException e = assertThrows(IOException.class, missing::run);
+        IOException e = assertThrows(IOException.class, command::run);
 
         assertTrue(message(e).startsWith("no-such-program-here cannot be run"), message(e));
     }
@@ -142,7 +142,7 @@ class CommandTest {
         return new Command(List.of("sh", "-c", script), deadline);
     }
 
-    private static void assertGone(long pid) throws Exception {
+    private static void assertExited(long pid) throws Exception {
         await(() -> {
             Path stat = Path.of("/proc", Long.toString(pid), "stat");
             try {
@@ -156,13 +156,13 @@ class CommandTest {
 
     private static void await(Condition condition) throws Exception {
         long start = System.nanoTime();
-        while (!condition.holds()) {
-            assertTrue(System.nanoTime() - start < AMPLE.toNanos(), "not within " + AMPLE);
+        while (!condition.isMet()) {
+            assertTrue(System.nanoTime() - start < TIMEOUT.toNanos(), "not within " + TIMEOUT);
             Thread.onSpinWait();
         }
     }
 
     private interface Condition {
-        boolean holds() throws Exception;
+        boolean isMet() throws Exception;
     }
 }

@@ -17,7 +17,7 @@ import org.junit.jupiter.api.io.TempDir;
 /** Uses a fake journalctl whose journal is a file. It imitates what journalctl of systemd 252 was seen to do. */
 class JournalctlTest {
 
-    private static final String RUN = "5aaa17d87a3e4a3aa22890d15729ec2b";
+    private static final String INVOCATION_ID = "5aaa17d87a3e4a3aa22890d15729ec2b";
 
     /** A cursor is the number of a line. */
     private static final String JOURNALCTL = """
@@ -47,27 +47,27 @@ class JournalctlTest {
     Path directory;
 
     private Journalctl journal = new Journalctl(Duration.ofSeconds(1));
-    private Journalctl.Follower log = journal.follow(RUN);
+    private Journalctl.Follower follower = journal.follow(INVOCATION_ID);
 
     @BeforeEach
     void prepareJournal() throws Exception {
         journal = new Journalctl(Script.write(directory.resolve("journalctl"), JOURNALCTL), Duration.ofSeconds(30));
         Files.createFile(directory.resolve("entries"));
-        log = journal.follow(RUN);
+        follower = journal.follow(INVOCATION_ID);
     }
 
     @Test
-    void theTailOfARunIsAskedForByItsIdAndHoldsNoCursor() throws Exception {
-        assertEquals(List.of(), journal.tailOfRun(RUN, 2));
-        print("one", "two", "three");
-        assertEquals(List.of("two", "three"), journal.tailOfRun(RUN, 2));
+    void tailInvocation_filtersByIdAndOmitsCursor() throws Exception {
+        assertEquals(List.of(), journal.tailInvocation(INVOCATION_ID, 2));
+        appendEntries("one", "two", "three");
+        assertEquals(List.of("two", "three"), journal.tailInvocation(INVOCATION_ID, 2));
         String calls = Files.readString(directory.resolve("calls"));
-        assertTrue(calls.contains("_SYSTEMD_INVOCATION_ID=" + RUN), calls);
+        assertTrue(calls.contains("_SYSTEMD_INVOCATION_ID=" + INVOCATION_ID), calls);
     }
 
     @Test
-    void theTailOfAUnitIsAskedForByItsName() throws Exception {
-        print("one", "two", "three");
+    void tail_filtersByUnit() throws Exception {
+        appendEntries("one", "two", "three");
 
         assertEquals(List.of("two", "three"), journal.tail(new UnitName("etcd.service"), 2));
         assertEquals(
@@ -76,84 +76,85 @@ class JournalctlTest {
     }
 
     @Test
-    void eachLineIsReadOnce() throws Exception {
-        assertEquals(List.of(), log.newLines());
-        print("one", "two");
-        assertEquals(List.of("one", "two"), log.newLines());
-        assertEquals(List.of(), log.newLines());
-        print("three");
-        assertEquals(List.of("three"), log.newLines());
-        print("four");
-        assertEquals(List.of("four"), log.newLines());
+    void follow_returnsEachLineOnce() throws Exception {
+        assertEquals(List.of(), follower.readNewLines());
+        appendEntries("one", "two");
+        assertEquals(List.of("one", "two"), follower.readNewLines());
+        assertEquals(List.of(), follower.readNewLines());
+        appendEntries("three");
+        assertEquals(List.of("three"), follower.readNewLines());
+        appendEntries("four");
+        assertEquals(List.of("four"), follower.readNewLines());
     }
 
     @Test
-    void onlyWhatThisRunWroteIsAskedFor() throws Exception {
-        print("one");
-        log.newLines();
-        log.newLines();
+    void follow_filtersByInvocationAndCursor() throws Exception {
+        appendEntries("one");
+        follower.readNewLines();
+        follower.readNewLines();
 
         assertEquals(
                 List.of(
-                        "--quiet --no-pager --output=cat --show-cursor --lines=1000 _SYSTEMD_INVOCATION_ID=" + RUN,
+                        "--quiet --no-pager --output=cat --show-cursor --lines=1000 _SYSTEMD_INVOCATION_ID="
+                                + INVOCATION_ID,
                         "--quiet --no-pager --output=cat --show-cursor --lines=1000 --after-cursor=1"
-                                + " _SYSTEMD_INVOCATION_ID=" + RUN),
+                                + " _SYSTEMD_INVOCATION_ID=" + INVOCATION_ID),
                 Files.readAllLines(directory.resolve("calls")));
     }
 
     @Test
-    void lineThatLooksLikeACursorIsALine() throws Exception {
-        print("-- cursor: 7");
+    void follow_lineResemblingCursor_isReturned() throws Exception {
+        appendEntries("-- cursor: 7");
 
-        assertEquals(List.of("-- cursor: 7"), log.newLines());
-        assertEquals(List.of(), log.newLines());
+        assertEquals(List.of("-- cursor: 7"), follower.readNewLines());
+        assertEquals(List.of(), follower.readNewLines());
     }
 
     @Test
-    void ofVeryManyLinesTheNextCallReadsTheRest() throws Exception {
-        print("begun");
-        log.newLines();
-        List<String> flood = numbered(Journalctl.ENTRIES + 5);
-        print(flood.toArray(String[]::new));
+    void follow_moreThanOnePage_continuesOnNextCall() throws Exception {
+        appendEntries("begun");
+        follower.readNewLines();
+        List<String> entries = numberedLines(Journalctl.PAGE_SIZE + 5);
+        appendEntries(entries.toArray(String[]::new));
 
-        assertEquals(flood.subList(0, Journalctl.ENTRIES), log.newLines());
-        assertEquals(flood.subList(Journalctl.ENTRIES, flood.size()), log.newLines());
+        assertEquals(entries.subList(0, Journalctl.PAGE_SIZE), follower.readNewLines());
+        assertEquals(entries.subList(Journalctl.PAGE_SIZE, entries.size()), follower.readNewLines());
     }
 
     /** Together the lines are longer than what is kept of a command's output. */
     @Test
-    void ofAThousandLongLinesTheNewestAreRead() throws Exception {
-        List<String> lines = numbered(Journalctl.ENTRIES).stream()
+    void follow_pageOverOutputLimit_keepsLatestLines() throws Exception {
+        List<String> lines = numberedLines(Journalctl.PAGE_SIZE).stream()
                 .map(line -> line + "x".repeat(5000))
                 .toList();
-        print(lines.toArray(String[]::new));
+        appendEntries(lines.toArray(String[]::new));
 
-        List<String> read = log.newLines();
+        List<String> actual = follower.readNewLines();
 
-        assertEquals(lines.get(lines.size() - 1), read.get(read.size() - 1));
-        assertEquals(List.of(), log.newLines());
+        assertEquals(lines.get(lines.size() - 1), actual.get(actual.size() - 1));
+        assertEquals(List.of(), follower.readNewLines());
     }
 
     @Test
-    void refusalSaysWhatItTakesAndLosesNoLine() throws Exception {
-        print("one");
-        log.newLines();
-        print("two");
+    void follow_permissionDenied_explainsAndLosesNoLines() throws Exception {
+        appendEntries("one");
+        follower.readNewLines();
+        appendEntries("two");
         Path refusal = directory.resolve("refusal");
         Files.writeString(refusal, "No journal files were opened due to insufficient permissions.\n");
 
-        SystemdException e = assertThrows(SystemdException.class, log::newLines);
+        SystemdException e = assertThrows(SystemdException.class, follower::readNewLines);
 
         assertTrue(String.valueOf(e.getMessage()).contains("the group systemd-journal"), e.getMessage());
         Files.delete(refusal);
-        assertEquals(List.of("two"), log.newLines());
+        assertEquals(List.of("two"), follower.readNewLines());
     }
 
-    private void print(String... lines) throws Exception {
+    private void appendEntries(String... lines) throws Exception {
         Files.write(directory.resolve("entries"), List.of(lines), StandardOpenOption.APPEND);
     }
 
-    private static List<String> numbered(int count) {
+    private static List<String> numberedLines(int count) {
         return IntStream.range(0, count).mapToObj(i -> "line " + i).toList();
     }
 }

@@ -16,7 +16,7 @@ final class RebootLockUnitTest {
 
     @ParameterizedTest
     @CsvSource({"reboot.target, true", "kexec.target, true", "soft-reboot.target, false", "poweroff.target, false"})
-    void onlyARebootThatChangesTheBootIdTakesTheLock(String target, boolean expected) throws IOException {
+    void execStop_matchesOnlyRebootsThatChangeBootId(String target, boolean expected) throws IOException {
         String unit = Files.readString(Path.of("src/main/units/etcd-agent-reboot-lock.service"));
         Matcher grep = Pattern.compile("list-jobs \\| grep -qE \"([^\"]+)\"").matcher(unit);
         assertTrue(grep.find());

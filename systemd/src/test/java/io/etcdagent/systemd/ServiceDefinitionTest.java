@@ -2,7 +2,7 @@ package io.etcdagent.systemd;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
-import io.etcdagent.systemd.ServiceDefinition.VariablesFile;
+import io.etcdagent.systemd.ServiceDefinition.EnvironmentFileEntry;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -19,8 +19,8 @@ class ServiceDefinitionTest {
     Path directory;
 
     @Test
-    void serviceIsReadAsItIsPrinted() throws Exception {
-        String printed = """
+    void read_parsesAllProperties() throws Exception {
+        String output = """
                 MainPID=57
                 ExecStart={ path=/usr/bin/etcd ; argv[]=/usr/bin/etcd --name a $DAEMON_ARGS --x=${FOO} ; \
                 ignore_errors=no ; start_time=[n/a] ; stop_time=[n/a] ; pid=0 ; code=(null) ; status=0/0 }
@@ -40,8 +40,8 @@ class ServiceDefinitionTest {
                         "loaded",
                         List.of("DAEMON_ARGS=", "ETCD_NAME=vm", "SPACE=a b", "Q=it\"s", "D=$x", "BACK=a\\b", "S=it's"),
                         List.of(
-                                new VariablesFile("/etc/default/etcd", true),
-                                new VariablesFile("/etc/etcd (2)/*.env", false)),
+                                new EnvironmentFileEntry("/etc/default/etcd", true),
+                                new EnvironmentFileEntry("/etc/etcd (2)/*.env", false)),
                         List.of("FOO", "BAR=x"),
                         List.of("/usr/bin/etcd", "--name", "a", "$DAEMON_ARGS", "--x=${FOO}"),
                         57,
@@ -50,12 +50,12 @@ class ServiceDefinitionTest {
                         List.of(),
                         "/var/tmp",
                         true),
-                read(printed));
+                read(output));
     }
 
     @Test
-    void unitThatDoesNotExistHasNothingButItsLoadState() throws Exception {
-        String printed = """
+    void read_missingUnit_hasOnlyLoadState() throws Exception {
+        String output = """
                 LoadState=not-found
                 MainPID=0
                 Environment=
@@ -64,12 +64,12 @@ class ServiceDefinitionTest {
         assertEquals(
                 new ServiceDefinition(
                         ETCD, "not-found", List.of(), List.of(), List.of(), List.of(), 0, "", "", List.of(), "", false),
-                read(printed));
+                read(output));
     }
 
-    private ServiceDefinition read(String printed) throws Exception {
-        Files.writeString(directory.resolve("unit"), printed);
+    private ServiceDefinition read(String output) throws Exception {
+        Files.writeString(directory.resolve("unit"), output);
         String program = Script.write(directory.resolve("systemctl"), "cat '" + directory.resolve("unit") + "'");
-        return ServiceDefinition.ask(new Systemctl(program, Duration.ofSeconds(30)), ETCD);
+        return ServiceDefinition.read(new Systemctl(program, Duration.ofSeconds(30)), ETCD);
     }
 }

@@ -19,17 +19,17 @@ import org.junit.jupiter.params.provider.ValueSource;
 class SystemctlTest {
 
     private static final UnitName ETCD = new UnitName("etcd.service");
-    private static final Duration AMPLE = Duration.ofSeconds(30);
+    private static final Duration TIMEOUT = Duration.ofSeconds(30);
 
     @TempDir
     Path directory;
 
     private Systemctl systemctl(String script) throws Exception {
-        return new Systemctl(Script.write(directory.resolve("systemctl"), script), AMPLE);
+        return new Systemctl(Script.write(directory.resolve("systemctl"), script), TIMEOUT);
     }
 
     @Test
-    void propertiesAreReadAsTheyArePrinted() throws Exception {
+    void show_parsesProperties() throws Exception {
         Files.writeString(directory.resolve("unit"), """
                 MainPID=57
                 TasksCurrent=[not set]
@@ -52,17 +52,17 @@ class SystemctlTest {
                 systemctl.show(ETCD, List.of("any")));
         assertEquals(
                 List.of("/a (ignore_errors=yes)", "/b (ignore_errors=yes)"),
-                systemctl.showEveryLine(ETCD, List.of("any")).get("EnvironmentFiles"));
+                systemctl.showAll(ETCD, List.of("any")).get("EnvironmentFiles"));
     }
 
     @Test
-    void everyCommandAsksNothingAndNamesOneUnitAfterTheOptions() throws Exception {
+    void commands_areNonInteractiveAndEndWithUnit() throws Exception {
         Path calls = directory.resolve("calls");
         Systemctl systemctl = systemctl("echo \"$*\" >>'" + calls + "'");
 
         systemctl.show(ETCD, List.of("ActiveState", "MainPID"));
         systemctl.start(ETCD);
-        systemctl.stop(ETCD, AMPLE);
+        systemctl.stop(ETCD, TIMEOUT);
         systemctl.restart(ETCD);
         systemctl.resetFailed(ETCD);
 
@@ -89,18 +89,18 @@ class SystemctlTest {
                 "Failed to connect to bus: Permission denied                       | systemd cannot be reached",
                 "Job for etcd.service canceled.                                    | systemctl stop etcd.service failed",
             })
-    void refusalSaysWhatItMeansAndWhatSystemctlSaid(String stderr, String meaning) throws Exception {
+    void stop_failure_includesExplanationAndStderr(String stderr, String expectedMessage) throws Exception {
         Systemctl systemctl = systemctl("echo '" + stderr + "' >&2; echo 'See ...' >&2; exit 4");
 
-        String message = assertThrows(SystemdException.class, () -> systemctl.stop(ETCD, AMPLE))
+        String message = assertThrows(SystemdException.class, () -> systemctl.stop(ETCD, TIMEOUT))
                 .toString();
 
-        assertTrue(message.contains(meaning), message);
+        assertTrue(message.contains(expectedMessage), message);
         assertTrue(message.endsWith(" (exit 4: " + stderr + ")"), message);
     }
 
     @Test
-    void systemctlThatDoesNotAnswerInTimeIsAFailure() throws Exception {
+    void stop_timeout_throws() throws Exception {
         Systemctl systemctl = systemctl("exec sleep 600");
 
         String message = assertThrows(SystemdException.class, () -> systemctl.stop(ETCD, Duration.ofMillis(200)))
@@ -112,7 +112,7 @@ class SystemctlTest {
     @ParameterizedTest
     @ValueSource(
             strings = {"etcd", "etc*.service", "--now.service ", "-", "", "etcd.service other.service", "a/b.service"})
-    void whatIsNotTheNameOfOneUnitIsRefused(String name) {
+    void unitName_invalid_isRejected(String name) {
         assertThrows(IllegalArgumentException.class, () -> new UnitName(name));
     }
 
@@ -124,7 +124,7 @@ class SystemctlTest {
                 "etcd-agent-rescue.timer",
                 "etcd@a\\x2db.service"
             })
-    void fullNameIsAccepted(String name) {
+    void unitName_valid_isAccepted(String name) {
         assertEquals(name, new UnitName(name).toString());
     }
 }

@@ -22,62 +22,67 @@ import java.util.stream.Collectors;
 final class Quickstart {
 
     /** How many writes to wait for before and after the restart. */
-    private static final int MARGIN = 300;
+    private static final int BASELINE_WRITES = 300;
 
-    private static final Duration SOON = Duration.ofSeconds(60);
+    private static final Duration TIMEOUT = Duration.ofSeconds(60);
 
     private Quickstart() {}
 
-    public static void main(String[] arguments) throws IOException, InterruptedException {
-        int members = Integer.parseInt(arguments[1]);
+    public static void main(String[] args) throws IOException, InterruptedException {
+        int members = Integer.parseInt(args[1]);
         System.out.println(
                 "Starting " + members + " members of etcd " + EtcdBinaries.version() + ", each with its agent");
-        Demonstration shown = Demonstration.start(Path.of(arguments[0]), members);
-        Report report = rollingRestart(shown);
-        if (List.of(arguments).contains("keep")) {
-            tellHowToTalkToIt(shown);
+        DemoCluster cluster = DemoCluster.start(Path.of(args[0]), members);
+        Report report = rollingRestart(cluster);
+        if (List.of(args).contains("keep")) {
+            printUsage(cluster);
         }
         report.lines().forEach(System.out::println);
         System.exit(report.problems().isEmpty() ? 0 : 1);
     }
 
-    private static Report rollingRestart(Demonstration shown) throws IOException, InterruptedException {
-        List<TestAgent> agents = shown.agents().all();
-        List<Optional<ProcessHandle>> before =
+    private static Report rollingRestart(DemoCluster cluster) throws IOException, InterruptedException {
+        List<TestAgent> agents = cluster.agents().all();
+        List<Optional<ProcessHandle>> processesBefore =
                 agents.stream().map(TestAgent::etcd).toList();
-        List<String> failed = new ArrayList<>();
-        try (Workload load = shown.load();
+        List<String> failures = new ArrayList<>();
+        try (Workload workload = cluster.startWorkload();
                 OutageObserver observer = OutageObserver.ofAgents(agents)) {
-            load.awaitMore(MARGIN, SOON);
-            for (List<String> order : List.of(List.of("health"), List.of("rolling-restart", "-y"))) {
-                String words = "etcd-agentctl " + String.join(" ", order);
-                System.out.println("\n$ " + words);
-                if (!shown.succeeds(new ProcessBuilder(shown.ctl(order.toArray(String[]::new))).inheritIO())) {
-                    failed.add(words + " failed");
+            workload.awaitMore(BASELINE_WRITES, TIMEOUT);
+            for (List<String> ctlArguments : List.of(List.of("health"), List.of("rolling-restart", "-y"))) {
+                String commandLine = "etcd-agentctl " + String.join(" ", ctlArguments);
+                System.out.println("\n$ " + commandLine);
+                if (!cluster.run(
+                        new ProcessBuilder(cluster.ctlCommand(ctlArguments.toArray(String[]::new))).inheritIO())) {
+                    failures.add(commandLine + " failed");
                 }
             }
-            load.awaitMore(MARGIN, SOON);
+            workload.awaitMore(BASELINE_WRITES, TIMEOUT);
             // This reads through every member, so all of them are healthy again.
-            int lost = load.stopAndFindLostWrites().size();
+            int lost = workload.stopAndFindLostWrites().size();
             List<Report.Row> rows = new ArrayList<>();
             for (TestAgent agent : agents) {
                 List<Outage> outages = observer.outages().stream()
                         .filter(outage -> outage.member().equals(agent.name()))
                         .toList();
                 rows.add(new Report.Row(
-                        agent.name(), agent.endpoint().getHost(), before.get(rows.size()), agent.etcd(), outages));
+                        agent.name(),
+                        agent.endpoint().getHost(),
+                        processesBefore.get(rows.size()),
+                        agent.etcd(),
+                        outages));
             }
-            failed.addAll(observer.overlappingPlannedOutages());
-            return new Report(rows, load.acknowledged(), lost, load.maxStall(), failed);
+            failures.addAll(observer.overlappingPlannedOutages());
+            return new Report(rows, workload.acknowledged(), lost, workload.maxStall(), failures);
         }
     }
 
     /** Prints how to use the cluster. A file named "kept" tells the script to leave it running. */
-    private static void tellHowToTalkToIt(Demonstration shown) throws IOException {
-        List<TestAgent> agents = shown.agents().all();
+    private static void printUsage(DemoCluster cluster) throws IOException {
+        List<TestAgent> agents = cluster.agents().all();
         System.out.println("\nThe cluster is left running. To talk to the agents, each by its socket:");
         agents.forEach(agent -> System.out.println(
-                "  " + shown.image().resolve("bin/etcd-agentctl") + " --socket " + agent.socket() + " health"));
+                "  " + cluster.image().resolve("bin/etcd-agentctl") + " --socket " + agent.socket() + " health"));
         System.out.println("  curl --unix-socket " + agents.get(0).socket() + " http://etcd-agent/v1/health");
         System.out.println("To talk to etcd:");
         Path directory = Files.createFile(Path.of("kept").toAbsolutePath()).getParent();

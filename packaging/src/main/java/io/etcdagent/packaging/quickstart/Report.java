@@ -9,10 +9,11 @@ import java.util.Optional;
 /**
  * The result of the rolling restart.
  *
- * @param lost acknowledged writes that some member did not have afterwards
- * @param seen other problems that were seen
+ * @param lostWrites acknowledged writes that some member did not have afterwards
+ * @param otherProblems other problems that were seen
  */
-record Report(List<Row> rows, int acknowledged, int lost, Duration longestStall, List<String> seen) {
+record Report(
+        List<Row> rows, int acknowledgedWrites, int lostWrites, Duration longestStall, List<String> otherProblems) {
 
     private static final String FORMAT = "%-8s %-15s %-10s %-10s %s";
 
@@ -24,38 +25,38 @@ record Report(List<Row> rows, int acknowledged, int lost, Duration longestStall,
             Optional<ProcessHandle> after,
             List<Outage> outages) {
 
-        boolean restarted() {
+        boolean wasRestarted() {
             return after.isPresent() && !after.equals(before);
         }
 
-        private String line() {
-            long down = outages.stream()
-                    .flatMap(outage -> outage.end().map(ended -> ended.minus(outage.start())).stream())
+        private String format() {
+            long downtimeMillis = outages.stream()
+                    .flatMap(outage -> outage.end().map(end -> end.minus(outage.start())).stream())
                     .mapToLong(Duration::toMillis)
                     .sum();
-            return String.format(FORMAT, name, address, pid(before), pid(after), down + " ms");
+            return String.format(FORMAT, name, address, pid(before), pid(after), downtimeMillis + " ms");
         }
 
         private static String pid(Optional<ProcessHandle> process) {
-            return process.map(found -> Long.toString(found.pid())).orElse("none");
+            return process.map(handle -> Long.toString(handle.pid())).orElse("none");
         }
     }
 
     /** Everything that went wrong; empty if nothing did. */
     List<String> problems() {
-        List<String> problems = new ArrayList<>(seen);
+        List<String> problems = new ArrayList<>(otherProblems);
         for (Row row : rows) {
-            if (!row.restarted()) {
+            if (!row.wasRestarted()) {
                 problems.add(row.name() + " was not restarted");
             } else if (row.outages().size() != 1) {
                 problems.add(row.name() + " was down " + row.outages().size() + " times, where once is right");
             }
         }
-        if (acknowledged == 0) {
+        if (acknowledgedWrites == 0) {
             problems.add("no write was acknowledged: nothing was shown");
         }
-        if (lost > 0) {
-            problems.add(lost + " acknowledged writes were lost");
+        if (lostWrites > 0) {
+            problems.add(lostWrites + " acknowledged writes were lost");
         }
         return problems;
     }
@@ -63,14 +64,14 @@ record Report(List<Row> rows, int acknowledged, int lost, Duration longestStall,
     List<String> lines() {
         List<String> lines = new ArrayList<>(
                 List.of("", String.format(FORMAT, "member", "address", "pid before", "pid after", "down for")));
-        rows.forEach(row -> lines.add(row.line()));
+        rows.forEach(row -> lines.add(row.format()));
         problems().forEach(problem -> lines.add("NOT AS IT MUST BE: " + problem));
         lines.add(String.format(
                 "rolling restart: %d/%d members restarted, %d acknowledged writes, %d lost, longest write stall %d ms",
-                rows.stream().filter(Row::restarted).count(),
+                rows.stream().filter(Row::wasRestarted).count(),
                 rows.size(),
-                acknowledged,
-                lost,
+                acknowledgedWrites,
+                lostWrites,
                 longestStall.toMillis()));
         return lines;
     }

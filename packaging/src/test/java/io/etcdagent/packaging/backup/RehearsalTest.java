@@ -15,12 +15,13 @@ import org.junit.jupiter.api.io.TempDir;
 /** Runs the rehearsal with stand-ins for etcd's programs, on a backup that has authentication enabled. */
 class RehearsalTest {
 
-    private static final String HASHES_FILES = "case $1 in --help) echo hashkv ;; hashkv) echo '777, 5, -1' ;; esac";
+    private static final String ETCDUTL_WITH_HASHKV =
+            "case $1 in --help) echo hashkv ;; hashkv) echo '777, 5, -1' ;; esac";
 
     @TempDir
     Path directory;
 
-    private String rehearse(String etcdutl, String clusterHash) throws IOException {
+    private String runRehearsal(String etcdutl, String clusterHash) throws IOException {
         Commands.writeScript(directory.resolve("etcd"), "exec sleep 60");
         Commands.writeScript(directory.resolve("etcdctl"), "echo 'Error: etcdserver: user name is empty' >&2; exit 1");
         Commands.writeScript(directory.resolve("etcdutl"), etcdutl);
@@ -37,15 +38,15 @@ class RehearsalTest {
     }
 
     @Test
-    void claimsNoComparisonThatItCouldNotMake() throws IOException {
-        String output = rehearse(":", "12345");
+    void rehearsal_authWithoutHashkv_reportsHashNotCompared() throws IOException {
+        String output = runRehearsal(":", "12345");
 
         assertTrue(output.contains("not compared"), output);
     }
 
     @Test
-    void hashesTheFileIfEtcdutlCan() throws IOException {
-        assertFalse(rehearse(HASHES_FILES, "777").contains("not compared"));
-        assertThrows(IllegalStateException.class, () -> rehearse(HASHES_FILES, "12345"));
+    void rehearsal_authWithHashkv_comparesFileHash() throws IOException {
+        assertFalse(runRehearsal(ETCDUTL_WITH_HASHKV, "777").contains("not compared"));
+        assertThrows(IllegalStateException.class, () -> runRehearsal(ETCDUTL_WITH_HASHKV, "12345"));
     }
 }

@@ -13,12 +13,12 @@ class ReportTest {
 
     private static final Optional<ProcessHandle> BEFORE = Optional.of(ProcessHandle.current());
     private static final Optional<ProcessHandle> AFTER = ProcessHandle.of(1);
-    private static final Outage ONCE =
+    private static final Outage OUTAGE =
             new Outage("node1", Cause.AGENT, Duration.ofSeconds(1), Optional.of(Duration.ofSeconds(3)));
 
     @Test
-    void theLastLineHasItsExactForm() {
-        Report report = report(new Report.Row("node1", "127.64.0.1", BEFORE, AFTER, List.of(ONCE)), 1200, 0);
+    void lines_success_endsWithSummary() {
+        Report report = report(new Report.Row("node1", "127.64.0.1", BEFORE, AFTER, List.of(OUTAGE)), 1200, 0);
         assertEquals(List.of(), report.problems());
         assertEquals(
                 "rolling restart: 1/1 members restarted, 1200 acknowledged writes, 0 lost, longest write stall 57 ms",
@@ -26,7 +26,7 @@ class ReportTest {
     }
 
     @Test
-    void whatIsNotAsItMustBeIsNamed() {
+    void problems_failedRun_listsEachProblem() {
         assertEquals(
                 List.of("seen", "node1 was not restarted", "2 acknowledged writes were lost"),
                 new Report(
@@ -38,7 +38,7 @@ class ReportTest {
                         .problems());
         assertEquals(
                 List.of("node1 was down 2 times, where once is right", "no write was acknowledged: nothing was shown"),
-                report(new Report.Row("node1", "127.64.0.1", BEFORE, AFTER, List.of(ONCE, ONCE)), 0, 0)
+                report(new Report.Row("node1", "127.64.0.1", BEFORE, AFTER, List.of(OUTAGE, OUTAGE)), 0, 0)
                         .problems());
     }
 

@@ -7,7 +7,7 @@ import io.etcdagent.daemon.unit.EnvironmentFile;
 import io.etcdagent.daemon.unit.SystemdUnit;
 import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.systemd.ServiceDefinition;
-import io.etcdagent.systemd.ServiceDefinition.VariablesFile;
+import io.etcdagent.systemd.ServiceDefinition.EnvironmentFileEntry;
 import io.etcdagent.systemd.Systemctl;
 import io.etcdagent.systemd.SystemdException;
 import io.etcdagent.systemd.UnitName;
@@ -67,7 +67,7 @@ public final class EtcdDiscovery {
     public DiscoveryResult discover(UnitName unit) {
         ServiceDefinition service;
         try {
-            service = ServiceDefinition.ask(systemctl, unit);
+            service = ServiceDefinition.read(systemctl, unit);
         } catch (SystemdException e) {
             return unknownMember(String.valueOf(e.getMessage()), "");
         }
@@ -194,7 +194,7 @@ public final class EtcdDiscovery {
             List<ConfigProblem> problems) {
         Map<String, SourcedValue<String>> environment =
                 EtcdCommand.environment(service.environment(), "in Environment= of " + service.unit());
-        for (VariablesFile entry : service.environmentFiles()) {
+        for (EnvironmentFileEntry entry : service.environmentFiles()) {
             for (Path file : resolveFiles(entry, problems)) {
                 Map<String, String> content = assumedContent.get(file);
                 try {
@@ -213,8 +213,8 @@ public final class EtcdDiscovery {
         // (systemd.exec(5)).
         environment
                 .entrySet()
-                .removeIf(variable -> service.unset().contains(variable.getKey())
-                        || service.unset()
+                .removeIf(variable -> service.unsetEnvironment().contains(variable.getKey())
+                        || service.unsetEnvironment()
                                 .contains(variable.getKey() + "="
                                         + variable.getValue().value()));
         List<String> argv = EtcdCommand.expand(service.command(), environment);
@@ -230,7 +230,7 @@ public final class EtcdDiscovery {
     }
 
     /** The files of one EnvironmentFile= setting. A pattern stands for all files that match it, sorted by name. */
-    private static List<Path> resolveFiles(VariablesFile entry, List<ConfigProblem> problems) {
+    private static List<Path> resolveFiles(EnvironmentFileEntry entry, List<ConfigProblem> problems) {
         Path path = Path.of(entry.path());
         Path directory = path.getParent();
         if (!entry.path().matches(".*[*?\\[].*") || directory == null) {

@@ -302,7 +302,7 @@ final class EtcdValidator {
     private static List<PreflightFinding> parseRejection(NextStart nextStart, Command.Result result) {
         List<String> lines =
                 result.stderr().lines().filter(line -> !line.isBlank()).toList();
-        String reason = findReason(lines).orElse("exit status " + result.exit());
+        String reason = findReason(lines).orElse("exit status " + result.exitStatus());
         if (reason.contains(UNCREATABLE_DIRECTORY)) {
             return List.of();
         }

@@ -69,7 +69,7 @@ record PendingReboot(Path root) {
         Command command = new Command(List.of(needrestart.toString(), "-b", "-k"), Duration.ofSeconds(10));
         Command.Result result = command.run();
         if (!result.succeeded()) {
-            throw new IOException(command + " ended with exit status " + result.exit());
+            throw new IOException(command + " ended with exit status " + result.exitStatus());
         }
         // README.batch.md of needrestart: 2 is an upgrade with the same version, 3 one with a newer version.
         return result.stdout().lines().anyMatch(line -> line.matches("NEEDRESTART-KSTA: [23]"));

@@ -242,7 +242,7 @@ public final class SystemdHooks implements Hooks {
                 output = journalctl.follow(invocationId);
             }
             try {
-                return output.newLines().stream().map(Hooks::sanitize).toList();
+                return output.readNewLines().stream().map(Hooks::sanitize).toList();
             } catch (SystemdException e) {
                 throw new UnitException("cannot read the output of hook " + name + ": " + e.getMessage(), e);
             }

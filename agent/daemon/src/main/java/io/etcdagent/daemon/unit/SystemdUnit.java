@@ -236,7 +236,7 @@ public final class SystemdUnit implements EtcdUnit {
     @Override
     public List<String> invocationLog(String invocationId, int maxLines) throws UnitException {
         try {
-            return journalctl.tailOfRun(invocationId, maxLines);
+            return journalctl.tailInvocation(invocationId, maxLines);
         } catch (SystemdException e) {
             throw new UnitException(e);
         }
@@ -294,7 +294,7 @@ public final class SystemdUnit implements EtcdUnit {
         return Stream.of(
                         Stream.of(paths.get("FragmentPath")),
                         Stream.of(paths.get("DropInPaths").split(" ", -1)),
-                        service.environmentFiles().stream().map(ServiceDefinition.VariablesFile::path),
+                        service.environmentFiles().stream().map(ServiceDefinition.EnvironmentFileEntry::path),
                         Stream.concat(service.command().stream(), service.environment().stream())
                                 .map(argument -> argument.substring(argument.indexOf('=') + 1)))
                 .flatMap(names -> names)
@@ -312,7 +312,7 @@ public final class SystemdUnit implements EtcdUnit {
      */
     public static ServiceDefinition readDefinition(Systemctl systemctl, UnitName unit) throws UnitException {
         try {
-            return ServiceDefinition.ask(systemctl, unit);
+            return ServiceDefinition.read(systemctl, unit);
         } catch (SystemdException e) {
             throw new UnitException("cannot read the definition of " + unit + ": " + e.getMessage(), e);
         }

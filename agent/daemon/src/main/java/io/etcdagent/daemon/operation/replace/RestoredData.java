@@ -278,7 +278,7 @@ public final class RestoredData {
         argv.add("--help");
         Command.Result help = new Command(argv, HELP_TIMEOUT).run();
         if (!help.succeeded()) {
-            throw new IOException(String.join(" ", argv) + " failed with exit status " + help.exit());
+            throw new IOException(String.join(" ", argv) + " failed with exit status " + help.exitStatus());
         }
         String options = help.stdout() + help.stderr();
         return options.contains("--bump-revision") && options.contains("--mark-compacted");
@@ -337,7 +337,7 @@ public final class RestoredData {
                             .lines()
                             .filter(line -> line.startsWith("Error"))
                             .findFirst()
-                            .orElse("exit status " + result.exit()));
+                            .orElse("exit status " + result.exitStatus()));
         }
         try {
             return MvccStore.read(database, MvccStore::info).value().revision();

@@ -19,19 +19,19 @@ import java.util.concurrent.TimeUnit;
  * A cluster with the agents of an image, and the commands of an operator. It is never closed: the script that started
  * this program ends all its processes, however it ends.
  */
-record Demonstration(Path image, TestAgents agents) {
+record DemoCluster(Path image, TestAgents agents) {
 
     private static final int WRITERS = 4;
-    private static final Duration SOON = Duration.ofSeconds(60);
+    private static final Duration TIMEOUT = Duration.ofSeconds(60);
 
     /** How many writes come before the measurement, so that it does not include compiling the code of the load. */
     private static final int WARM_UP_WRITES = 500;
 
     /** Starts that many members and agents. They have their default times, and etcd syncs its writes to disk. */
-    static Demonstration start(Path image, int members) {
+    static DemoCluster start(Path image, int members) {
         AgentProgram agent =
                 AgentProgram.ofExecutable(image.resolve("bin/etcd-agent"), Map.of("ETCD_AGENT_HEALTH_INTERVAL", "5"));
-        Demonstration started = new Demonstration(
+        DemoCluster cluster = new DemoCluster(
                 image,
                 TestAgents.start(AgentsSetup.of(members)
                         .withProgram(agent)
@@ -42,30 +42,30 @@ record Demonstration(Path image, TestAgents agents) {
                                 "1000",
                                 "ETCD_UNSAFE_NO_FSYNC",
                                 "false"))));
-        try (Workload load = started.load()) {
-            load.awaitMore(WARM_UP_WRITES, SOON);
+        try (Workload workload = cluster.startWorkload()) {
+            workload.awaitMore(WARM_UP_WRITES, TIMEOUT);
         }
-        return started;
+        return cluster;
     }
 
     /** Starts writers without pauses. */
-    Workload load() {
+    Workload startWorkload() {
         List<URI> endpoints = agents.all().stream().map(TestAgent::endpoint).toList();
         return Workload.start(endpoints, WRITERS, Optional.empty(), Duration.ZERO);
     }
 
     /** Returns a command of etcd-agentctl for the first agent. */
-    List<String> ctl(String... arguments) {
+    List<String> ctlCommand(String... args) {
         List<String> command = new ArrayList<>(List.of(
                 image.resolve("bin/etcd-agentctl").toString(),
                 "--socket",
                 agents.get(0).socket().toString()));
-        command.addAll(List.of(arguments));
+        command.addAll(List.of(args));
         return command;
     }
 
     /** Whether a command succeeds, within three minutes for each member. */
-    boolean succeeds(ProcessBuilder command) throws IOException, InterruptedException {
+    boolean run(ProcessBuilder command) throws IOException, InterruptedException {
         Process process = command.start();
         return process.waitFor(3L * agents.all().size(), TimeUnit.MINUTES) && process.exitValue() == 0;
     }

@@ -38,22 +38,22 @@ import java.util.Optional;
  * <p>Arguments: the directory of the certificates, then NAME ADDRESS FILE for each member. FILE contains the pid of the
  * host's first process, and is missing while that host is off.
  */
-final class HostsWatch {
+final class HostObserver {
 
-    private static final Duration SOON = Duration.ofSeconds(60);
+    private static final Duration TIMEOUT = Duration.ofSeconds(60);
     private static final int WRITERS = 4;
 
     /** Keeps the load small, because many hosts share this machine. */
-    private static final Duration PAUSE = Duration.ofMillis(50);
+    private static final Duration WRITE_INTERVAL = Duration.ofMillis(50);
 
-    private HostsWatch() {}
+    private HostObserver() {}
 
-    public static void main(String[] arguments) throws IOException {
+    public static void main(String[] args) throws IOException {
         List<Host> hosts = new ArrayList<>();
         List<URI> endpoints = new ArrayList<>();
-        for (int i = 1; i < arguments.length; i += 3) {
-            String address = arguments[i + 1];
-            hosts.add(new Host(arguments[i], Path.of(arguments[i + 2]), URI.create("http://" + address + ":2381")));
+        for (int i = 1; i < args.length; i += 3) {
+            String address = args[i + 1];
+            hosts.add(new Host(args[i], Path.of(args[i + 2]), URI.create("http://" + address + ":2381")));
             endpoints.add(URI.create("https://" + address + ":2379"));
         }
         BufferedReader requests = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8));
@@ -62,18 +62,18 @@ final class HostsWatch {
             boolean first = true;
             String request = "";
             while (request != null) {
-                Duration since = Duration.ofNanos(System.nanoTime() - start);
-                Optional<SslContext> tls = Optional.of(tls(Path.of(arguments[0])));
-                try (Workload load = Workload.start(endpoints, WRITERS, tls, PAUSE)) {
+                Duration reportStart = Duration.ofNanos(System.nanoTime() - start);
+                Optional<SslContext> tls = Optional.of(createTlsContext(Path.of(args[0])));
+                try (Workload workload = Workload.start(endpoints, WRITERS, tls, WRITE_INTERVAL)) {
                     if (first) {
-                        load.awaitMore(25, SOON);
+                        workload.awaitMore(25, TIMEOUT);
                         System.out.println("watching");
                         first = false;
                     }
                     request = requests.readLine();
                     if (request != null) {
-                        report(load);
-                        report(observer.outages(), since);
+                        report(workload);
+                        report(observer.outages(), reportStart);
                         System.out.println("reported " + request);
                     }
                 }
@@ -81,7 +81,7 @@ final class HostsWatch {
         }
     }
 
-    private static SslContext tls(Path directory) throws IOException {
+    private static SslContext createTlsContext(Path directory) throws IOException {
         return GrpcSslContexts.forClient()
                 .trustManager(directory.resolve("ca.pem").toFile())
                 .keyManager(
@@ -90,35 +90,37 @@ final class HostsWatch {
                 .build();
     }
 
-    private static void report(Workload load) {
+    private static void report(Workload workload) {
         try {
-            int lost = load.stopAndFindLostWrites().size();
-            System.out.println("writes " + load.acknowledged());
+            int lost = workload.stopAndFindLostWrites().size();
+            System.out.println("writes " + workload.acknowledged());
             System.out.println("lost " + lost);
-            System.out.println("stall " + load.maxStall().toMillis() + " ms");
+            System.out.println("stall " + workload.maxStall().toMillis() + " ms");
         } catch (AssertionError e) {
             System.out.println("unread " + e.getMessage());
         }
     }
 
-    private static void report(List<Outage> all, Duration since) {
-        List<Outage> outages = all.stream()
+    private static void report(List<Outage> allOutages, Duration reportStart) {
+        List<Outage> outages = allOutages.stream()
                 .filter(outage -> outage.end()
-                        .filter(ended -> ended.compareTo(since) <= 0)
+                        .filter(end -> end.compareTo(reportStart) <= 0)
                         .isEmpty())
                 .toList();
         for (Outage outage : outages) {
-            System.out.println("down " + outage.member() + " from " + seconds(outage.start(), since)
-                    + outage.end().map(ended -> " to " + seconds(ended, since)).orElse(" on"));
+            System.out.println("down " + outage.member() + " from " + formatOffset(outage.start(), reportStart)
+                    + outage.end()
+                            .map(end -> " to " + formatOffset(end, reportStart))
+                            .orElse(" on"));
         }
-        for (Outage later : outages) {
+        for (Outage outage : outages) {
             outages.stream()
-                    .filter(later::startedDuring)
-                    .forEach(earlier -> System.out.println("together " + earlier.member() + " and " + later.member()));
+                    .filter(outage::startedDuring)
+                    .forEach(other -> System.out.println("together " + other.member() + " and " + outage.member()));
         }
     }
 
-    private static String seconds(Duration time, Duration since) {
-        return String.format("%.3f s", time.minus(since).toMillis() / 1e3);
+    private static String formatOffset(Duration time, Duration reportStart) {
+        return String.format("%.3f s", time.minus(reportStart).toMillis() / 1e3);
     }
 }
