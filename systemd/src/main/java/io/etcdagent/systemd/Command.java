@@ -16,14 +16,13 @@ import java.util.concurrent.TimeUnit;
 import java.util.stream.Stream;
 
 /**
- * Runs a program until it ends. It has the environment of this process with two changes: {@code LC_ALL=C} and
- * {@code TZ=UTC} make it print the same on every machine, and the variables with which this process reports to systemd
- * are left out (sd_notify(3)). Its input is empty.
+ * An external command. It inherits this process's environment, except that {@code LC_ALL=C} and {@code TZ=UTC} make its
+ * output predictable, and the sd_notify(3) variables are removed. Its standard input is empty.
  *
  * @param argv the program, looked up in {@code PATH}, and its arguments; no shell is involved
- * @param timeout from the start; after that the program is killed with all its descendants
- * @param environment replaces the environment of this process; empty to inherit it
- * @param directory the working directory; empty for that of this process
+ * @param timeout after this time, the process and all its descendants are killed
+ * @param environment replaces the inherited environment, if present
+ * @param directory the working directory, or empty to inherit it
  */
 public record Command(
         List<String> argv, Duration timeout, Optional<Map<String, String>> environment, Optional<Path> directory) {
@@ -32,21 +31,16 @@ public record Command(
         this(argv, timeout, Optional.empty(), Optional.empty());
     }
 
-    /**
-     * How much of each output is kept: enough for all that systemd's commands print here, except for a journal with
-     * very long lines.
-     */
+    /** The maximum size of each captured stream. Only a journal with very long lines exceeds it. */
     static final int MAX_OUTPUT_BYTES = 2 << 20;
 
     private static final Set<String> EXCLUDED_VARIABLES = Set.of("NOTIFY_SOCKET", "WATCHDOG_USEC", "WATCHDOG_PID");
     private static final long POLL_INTERVAL_MILLIS = 5;
 
     /**
-     * How a program ended, and the last 2 MiB of each output.
+     * The exit status and the last 2 MiB of each output stream.
      *
-     * @param exitStatus its exit status; 128 + the signal's number if a signal ended it
-     * @param stdout its standard output
-     * @param stderr its standard error
+     * @param exitStatus the exit status, or 128 plus the signal number if the process was killed
      */
     public record Result(int exitStatus, String stdout, String stderr) {
 
@@ -54,17 +48,17 @@ public record Command(
             return exitStatus == 0;
         }
 
-        /** The first line of its standard error. */
+        /** Returns the first line of standard error. */
         String firstErrorLine() {
             return stderr.lines().findFirst().orElse("no message");
         }
     }
 
     /**
-     * Runs the program to its end. Any exit status is accepted.
+     * Runs the command to completion. A non-zero exit status is not an error.
      *
-     * @throws IOException if the program cannot be started or does not end in time, or if this thread is interrupted,
-     *     which it stays. The program and its descendants have been killed then
+     * @throws IOException if the process cannot be started or times out, or if the thread is interrupted (the interrupt
+     *     flag is preserved). The process and its descendants are killed first.
      */
     public Result run() throws IOException {
         long startNanos = System.nanoTime();
@@ -73,7 +67,7 @@ public record Command(
             return await(process, startNanos);
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
-            throw new InterruptedIOException(this + " was given up because this thread is to end");
+            throw new InterruptedIOException(this + " was interrupted");
         } finally {
             if (process.isAlive()) {
                 kill(process);
@@ -94,14 +88,13 @@ public record Command(
         try {
             return builder.start();
         } catch (IOException e) {
-            throw new IOException(argv.get(0) + " cannot be run: " + e.getMessage(), e);
+            throw new IOException("cannot run " + argv.get(0) + ": " + e.getMessage(), e);
         }
     }
 
     /**
-     * Waits for the end of the program, and collects its output meanwhile. It reads only what is available. So this
-     * thread never waits on one pipe while the other fills up, and a grandchild that keeps a pipe open delays nothing.
-     * When the program has ended, everything that it printed is available.
+     * Waits for the process to exit while collecting its output. Reads never block, so a full pipe cannot cause a
+     * deadlock, and a grandchild that keeps a pipe open causes no delay.
      */
     private Result await(Process process, long startNanos) throws IOException, InterruptedException {
         ByteArrayOutputStream out = new ByteArrayOutputStream();
@@ -109,7 +102,7 @@ public record Command(
         boolean exited;
         do {
             if (System.nanoTime() - startNanos > timeout.toNanos()) {
-                throw new IOException(this + " did not end within " + timeout.toMillis() + " ms and was killed");
+                throw new IOException(this + " timed out after " + timeout.toMillis() + " ms and was killed");
             }
             exited = process.waitFor(POLL_INTERVAL_MILLIS, TimeUnit.MILLISECONDS);
             readAvailable(process.getInputStream(), out);
@@ -119,8 +112,8 @@ public record Command(
     }
 
     /**
-     * Reads only what is in the pipe now, so that the deadline is checked however much the program prints. Old output
-     * is dropped before the buffer exceeds 4 MiB, because the agent has a heap of 32 MiB.
+     * Reads only the available bytes, so that continuous output cannot delay the timeout check. Old output is dropped
+     * before the buffer exceeds 4 MiB, because the agent's heap is 32 MiB.
      */
     private static void readAvailable(InputStream in, ByteArrayOutputStream buffer) throws IOException {
         buffer.writeBytes(in.readNBytes(in.available()));
@@ -138,14 +131,14 @@ public record Command(
     }
 
     private static void kill(Process process) {
-        // The descendants come first: without their parent, they cannot be found any more.
+        // Kill descendants first, because they cannot be found once their parent has exited.
         try (Stream<ProcessHandle> descendants = process.descendants()) {
             descendants.toList().forEach(ProcessHandle::destroyForcibly);
         }
         process.destroyForcibly();
     }
 
-    /** The command line. */
+    /** Returns the command line. */
     @Override
     public String toString() {
         return String.join(" ", argv);

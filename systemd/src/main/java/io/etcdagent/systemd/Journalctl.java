@@ -7,15 +7,15 @@ import java.util.List;
 import java.util.Optional;
 
 /**
- * Reads the logs of units with journalctl(1). Each call has a deadline. Reading the journal requires root or the group
- * systemd-journal; without that, a {@link SystemdException} says so.
+ * Reads unit logs with journalctl(1). Every call has a timeout. Reading the journal requires root or membership in the
+ * group systemd-journal.
  *
- * <p>A run of a unit is identified by its InvocationID (systemd.exec(5), {@code $INVOCATION_ID}). The log of a run has
- * only what its processes wrote, not systemd's messages about the unit.
+ * <p>An invocation of a unit is identified by its InvocationID (systemd.exec(5)). Its log contains only the output of
+ * its processes, not systemd's messages about the unit.
  */
 public final class Journalctl {
 
-    /** How many entries a follower reads at once. */
+    /** The maximum number of entries that a follower reads per call. */
     static final int PAGE_SIZE = 1000;
 
     private static final String CURSOR_PREFIX = "-- cursor: ";
@@ -23,18 +23,17 @@ public final class Journalctl {
     private final String program;
     private final Duration timeout;
 
-    /** @param timeout of each call */
     public Journalctl(Duration timeout) {
         this("journalctl", timeout);
     }
 
-    /** @param program runs instead of {@code journalctl}, for tests */
+    /** Creates an instance that runs {@code program} instead of journalctl, for tests. */
     public Journalctl(String program, Duration timeout) {
         this.program = program;
         this.timeout = timeout;
     }
 
-    /** The newest lines of a unit, and of systemd about it, the oldest first; none if it never logged anything. */
+    /** Returns the latest log lines of a unit, including systemd's messages about it, oldest first. */
     public List<String> tail(UnitName unit, int lines) throws SystemdException {
         String description = "the journal of " + unit;
         Command.Result result = run(description, List.of("--output=cat", "--lines=" + lines, "--unit=" + unit));
@@ -44,26 +43,27 @@ public final class Journalctl {
         return lastLines(result.stdout().lines().toList(), lines);
     }
 
-    /** The newest lines of one run, the oldest first; none if it wrote nothing, or if its log is gone. */
+    /**
+     * Returns the latest log lines of an invocation, oldest first. The list is empty if its log has been rotated away.
+     */
     public List<String> tailInvocation(String invocationId, int lines) throws SystemdException {
         return lastLines(readPage(invocationId, lines, Optional.empty()).lines(), lines);
     }
 
-    /** One message can have several lines, so there may be more lines than requested. */
+    /** An entry can span several lines, so journalctl may return more lines than requested. */
     private static List<String> lastLines(List<String> allLines, int lines) {
         return List.copyOf(allLines.subList(Math.max(0, allLines.size() - lines), allLines.size()));
     }
 
-    /** Follows the log of one run. */
+    /** Returns a follower for the log of an invocation. */
     public Follower follow(String invocationId) {
         return new Follower(invocationId);
     }
 
     /**
-     * Reads the log of a run step by step. Not thread-safe.
+     * Reads the log of an invocation incrementally. Not thread-safe.
      *
-     * <p>journald stores lines a little later than a unit writes them, so the last ones may appear only after the run
-     * has ended.
+     * <p>journald stores entries asynchronously, so the last lines may appear only after the unit has stopped.
      */
     public final class Follower {
 
@@ -75,10 +75,10 @@ public final class Journalctl {
         }
 
         /**
-         * The lines since the last call, the oldest first. If there are very many, this returns the first thousand, and
-         * the next call continues after them. If those exceed 2 MiB, the oldest are left out.
+         * Returns the lines logged since the previous call, oldest first and at most one page. If the page exceeds 2
+         * MiB, its oldest lines are dropped.
          *
-         * @throws SystemdException if the journal cannot be read; the next call returns these lines
+         * @throws SystemdException if the journal cannot be read; the cursor is then not advanced
          */
         public List<String> readNewLines() throws SystemdException {
             Page next = readPage(invocationId, PAGE_SIZE, cursor);
@@ -87,17 +87,16 @@ public final class Journalctl {
         }
     }
 
-    /** @param cursor where to continue; empty if there was no entry */
+    /** A page of log lines, with the cursor of its last entry if there is one. */
     private record Page(List<String> lines, Optional<String> cursor) {}
 
     /**
-     * The newest entries of a run, or the first ones after a cursor.
+     * Reads the latest entries of an invocation, or the first entries after a cursor.
      *
-     * <p>This uses plain text. In JSON, journalctl omits messages that are longer than 4 KiB, and writes those with
-     * colours as lists of numbers.
+     * <p>Uses plain text, because in JSON journalctl omits messages over 4 KiB and encodes colored ones as byte arrays.
      */
     private Page readPage(String invocationId, int entries, Optional<String> after) throws SystemdException {
-        String description = "the journal of the run " + invocationId;
+        String description = "the journal of invocation " + invocationId;
         List<String> options = new ArrayList<>(List.of("--output=cat", "--show-cursor", "--lines=" + entries));
         after.ifPresent(cursor -> options.add("--after-cursor=" + cursor));
         options.add("_SYSTEMD_INVOCATION_ID=" + invocationId);
@@ -107,7 +106,7 @@ public final class Journalctl {
         if (!result.succeeded() && !noEntry) {
             throw readFailure(description, result);
         }
-        // Only the last line can be the cursor. If an earlier line looks like one, the unit wrote it.
+        // Only the last line can be the cursor. Earlier lines that resemble one are the unit's output.
         List<String> outputLines = result.stdout().lines().toList();
         int last = outputLines.size() - 1;
         return last >= 0 && outputLines.get(last).startsWith(CURSOR_PREFIX)
@@ -123,12 +122,13 @@ public final class Journalctl {
         try {
             return new Command(argv, timeout).run();
         } catch (IOException e) {
-            throw new SystemdException(description + " cannot be read: " + e.getMessage(), e);
+            throw new SystemdException("cannot read " + description + ": " + e.getMessage(), e);
         }
     }
 
     private static SystemdException readFailure(String description, Command.Result result) {
-        return new SystemdException(description + " cannot be read; that takes root or the group systemd-journal (exit "
-                + result.exitStatus() + ": " + result.firstErrorLine() + ")");
+        return new SystemdException(
+                "cannot read " + description + ", which requires root or the group systemd-journal (exit "
+                        + result.exitStatus() + ": " + result.firstErrorLine() + ")");
     }
 }

@@ -7,22 +7,21 @@ import java.util.regex.Pattern;
 import java.util.stream.Stream;
 
 /**
- * How a service starts its program, as systemd has read it from the unit's file and its drop-ins (systemd.exec(5),
- * systemd.service(5)). Specifiers such as {@code %H} are already replaced; variables in the command line are not.
+ * The execution settings of a service, as loaded by systemd from its unit file and drop-ins (systemd.exec(5),
+ * systemd.service(5)). Specifiers such as {@code %H} are expanded; variables in the command line are not.
  *
- * @param loadState {@code loaded}, or why nothing else is known: {@code not-found}, {@code bad-setting} …
- * @param environment the assignments of {@code Environment=}, in their order
- * @param environmentFiles the files of {@code EnvironmentFile=}, in their order; each overrides all assignments before
- *     it
- * @param unsetEnvironment the names and assignments of {@code UnsetEnvironment=}, which are removed at the end
- * @param command the words of the last {@code ExecStart=}, the program first; empty if there is none. systemctl prints
- *     them with spaces between them and without quotes, so an argument that contains a space becomes several words
- * @param mainPid the main process; 0 if none is running
- * @param user the user as which it runs; empty for root
- * @param group its primary group; empty for that of the user
+ * @param loadState {@code loaded}, or the reason why the other components are empty, such as {@code not-found}
+ * @param environment the assignments of {@code Environment=}, in order
+ * @param environmentFiles the files of {@code EnvironmentFile=}, in order; later assignments override earlier ones
+ * @param unsetEnvironment the names and assignments of {@code UnsetEnvironment=}, which are applied last
+ * @param command the arguments of the last {@code ExecStart=}, starting with the program, or an empty list. systemctl
+ * prints     them unquoted, so an argument that contains a space is split.
+ * @param mainPid the PID of the main process, or 0 if it is not running
+ * @param user the service's user, or an empty string for root
+ * @param group its primary group, or an empty string for the user's default
  * @param supplementaryGroups the groups of {@code SupplementaryGroups=}
- * @param workingDirectory the directory in which the program starts, and to which relative paths refer
- * @param reloadNeeded whether the unit's files have changed since systemd read them
+ * @param workingDirectory the directory against which relative paths are resolved
+ * @param reloadNeeded whether the unit files have changed since systemd loaded them
  */
 public record ServiceDefinition(
         UnitName unit,
@@ -54,23 +53,21 @@ public record ServiceDefinition(
     private static final Pattern COMMAND = Pattern.compile(" argv\\[\\]=(.*?) ; (?:ignore_errors|flags)=");
     private static final Pattern FILE = Pattern.compile("(.*) \\(ignore_errors=(yes|no)\\)");
 
-    /**
-     * An assignment with a space, a quote, a backslash or a dollar is printed in double quotes, with the escapes of C.
-     */
+    /** systemctl double-quotes and C-escapes an assignment that contains a space, quote, backslash or dollar sign. */
     private static final Pattern ASSIGNMENT = Pattern.compile("\"((?:[^\"\\\\]++|\\\\.)*+)\"|[^ ]+");
 
-    /** Escapes of control characters are not decoded, because no setting of etcd has any. */
+    /** Control character escapes are not decoded, because no etcd setting contains them. */
     private static final Pattern ESCAPED = Pattern.compile("\\\\(.)");
 
     /**
-     * One {@code EnvironmentFile=}.
+     * An {@code EnvironmentFile=} entry.
      *
-     * @param path a path or a pattern of paths
-     * @param optional whether the service starts without it
+     * @param path a path or glob pattern
+     * @param optional whether the service starts even if the file is missing
      */
     public record EnvironmentFileEntry(String path, boolean optional) {}
 
-    /** Asks systemd once. A unit that does not exist is no error; its load state says so. */
+    /** Reads the definition from systemd. A missing unit is reported through {@link #loadState()}. */
     public static ServiceDefinition read(Systemctl systemctl, UnitName unit) throws SystemdException {
         Map<String, List<String>> properties = systemctl.showAll(unit, PROPERTIES);
         return new ServiceDefinition(
@@ -89,7 +86,7 @@ public record ServiceDefinition(
                 lastValue(properties, "User"),
                 lastValue(properties, "Group"),
                 parseAssignments(lastValue(properties, "SupplementaryGroups")),
-                // With "!" the directory may be missing.
+                // The prefix marks the directory as optional.
                 lastValue(properties, "WorkingDirectory").replaceFirst("^[!-]", ""),
                 lastValue(properties, "NeedDaemonReload").equals("yes"));
     }

@@ -10,29 +10,29 @@ import java.util.regex.Pattern;
 import java.util.stream.Stream;
 
 /**
- * Runs systemctl(1). It never asks questions on a terminal, and each call has a deadline. What {@code systemctl show}
- * prints is covered by systemd's promise of interface stability.
+ * Runs systemctl(1) non-interactively, with a timeout on every call. The output of {@code systemctl show} is covered by
+ * systemd's interface stability promise.
  */
 public final class Systemctl {
 
     private final String program;
     private final Duration timeout;
 
-    /** @param timeout of each call but {@link #stop} */
+    /** Creates an instance whose timeout applies to every call except {@link #stop}. */
     public Systemctl(Duration timeout) {
         this("systemctl", timeout);
     }
 
-    /** @param program runs instead of {@code systemctl}, for tests */
+    /** Creates an instance that runs {@code program} instead of systemctl, for tests. */
     public Systemctl(String program, Duration timeout) {
         this.program = program;
         this.timeout = timeout;
     }
 
     /**
-     * Properties of a unit. Times are in UTC. If systemctl prints several lines for a property, the last one counts. A
-     * property that this systemd does not know is left out. A unit that does not exist is no error: its
-     * {@code LoadState} is {@code not-found}.
+     * Returns properties of a unit, with timestamps in UTC. For a repeated property, the last value wins. Properties
+     * that this systemd version does not support are omitted. For a missing unit, {@code LoadState} is {@code
+     * not-found}.
      */
     public Map<String, String> show(UnitName unit, List<String> properties) throws SystemdException {
         Map<String, String> lastValues = new LinkedHashMap<>();
@@ -41,8 +41,8 @@ public final class Systemctl {
     }
 
     /**
-     * Properties of a unit, each with all its lines: systemctl prints a line for every file of {@code EnvironmentFiles}
-     * and for every command of {@code ExecStart}. Otherwise as {@link #show}.
+     * Like {@link #show}, but returns all values of repeated properties such as {@code EnvironmentFiles} and {@code
+     * ExecStart}.
      */
     public Map<String, List<String>> showAll(UnitName unit, List<String> properties) throws SystemdException {
         Map<String, List<String>> values = new LinkedHashMap<>();
@@ -56,24 +56,24 @@ public final class Systemctl {
     }
 
     /**
-     * Requests a start and does not wait for it: without a quorum, an etcd with {@code Type=notify} never becomes
+     * Queues a start job without waiting for it: without a quorum, an etcd with {@code Type=notify} never becomes
      * ready.
      */
     public void start(UnitName unit) throws SystemdException {
         run("start", unit, List.of("--no-block"), timeout);
     }
 
-    /** Stops a unit and waits until it is stopped. If the deadline passes, systemd continues to stop it. */
+    /** Stops a unit and waits until it is inactive. If the timeout expires, the stop job keeps running in systemd. */
     public void stop(UnitName unit, Duration stopTimeout) throws SystemdException {
         run("stop", unit, List.of(), stopTimeout);
     }
 
-    /** Restarts a unit and waits for it. A timer then begins to count from zero. */
+    /** Restarts a unit and waits for the job. Restarting a timer resets its countdown. */
     public void restart(UnitName unit) throws SystemdException {
         run("restart", unit, List.of(), timeout);
     }
 
-    /** Makes systemd forget that a unit failed, and how often it was started. Both can prevent a start. */
+    /** Resets the unit's failed state and start rate limit, either of which can prevent a start. */
     public void resetFailed(UnitName unit) throws SystemdException {
         run("reset-failed", unit, List.of(), timeout);
     }
@@ -87,7 +87,7 @@ public final class Systemctl {
         try {
             result = new Command(argv, commandTimeout).run();
         } catch (IOException e) {
-            throw new SystemdException("systemctl gave no result: " + e.getMessage(), e);
+            throw new SystemdException("systemctl failed: " + e.getMessage(), e);
         }
         if (!result.succeeded()) {
             String message = Failure.of(result)
@@ -99,21 +99,20 @@ public final class Systemctl {
         return result.stdout();
     }
 
-    /** Why systemctl failed, recognised by its error message, and what an operator can do about it. */
+    /** Classifies a systemctl failure by its error output, and explains it to the operator. */
     private enum Failure {
         NO_SYSTEMD(
                 "System has not been booted with systemd|Failed to connect to .*bus|Failed to get D-Bus connection"
                         + "|Connection timed out",
-                "systemd cannot be reached to %1$s %2$s: it is not running on this host, or its bus does not answer"),
+                "cannot %1$s %2$s: systemd is not running or its bus is not responding"),
         ACCESS_DENIED(
                 "Interactive authentication required|Access denied|Permission denied|Not authorized",
-                "systemd does not let %3$s %1$s %2$s. The polkit rule of etcd-agent is missing, names another user or"
-                        + " unit, or polkit is not running: see 'systemctl status polkit' and try 'sudo -u %3$s"
-                        + " systemctl %1$s %2$s'"),
-        MASKED("is masked", "%2$s is masked, so systemd does not %1$s it: 'systemctl unmask %2$s' unmasks it"),
+                "user %3$s is not authorized to %1$s %2$s. Check that polkit is running (systemctl status polkit) and"
+                        + " regenerate the polkit rule (/usr/lib/etcd-agent/etcd-agent-adapt)"),
+        MASKED("is masked", "cannot %1$s %2$s: the unit is masked. To unmask it, run 'systemctl unmask %2$s'"),
         NOT_FOUND(
                 "not found|not loaded",
-                "systemd knows no unit %2$s, so it cannot %1$s it: 'systemctl list-units --all' shows all units"),
+                "cannot %1$s %2$s: unit not found. To list all units, run 'systemctl list-units --all'"),
         OTHER("", "systemctl %1$s %2$s failed");
 
         private final Pattern stderrPattern;

@@ -1,6 +1,6 @@
 package io.etcdagent.systemd;
 
-/** systemd refused, failed or could not be asked; the message says what to do about it. */
+/** Thrown when systemctl or journalctl fails, times out or cannot be run. The message is meant for operators. */
 public final class SystemdException extends Exception {
 
     private static final long serialVersionUID = 1;

@@ -3,8 +3,8 @@ package io.etcdagent.systemd;
 import java.util.regex.Pattern;
 
 /**
- * The full name of one unit, for instance {@code etcd.service} (systemd.unit(5)). It is never a pattern: systemctl
- * would apply {@code etc*} to every unit that matches.
+ * The full name of a unit, such as {@code etcd.service} (systemd.unit(5)). Glob patterns are rejected, because
+ * systemctl would apply a command to every matching unit.
  */
 public record UnitName(String value) {
 

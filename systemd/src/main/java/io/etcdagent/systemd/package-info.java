@@ -1,4 +1,4 @@
-/** Runs {@code systemctl} and {@code journalctl}, each call with a deadline. */
+/** Wrappers for {@code systemctl} and {@code journalctl}, with a timeout on every call. */
 @NullMarked
 package io.etcdagent.systemd;
 

@@ -20,7 +20,7 @@ import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** Runs {@code etcd-agent-adapt} as it is shipped, with a root directory of its own and a fake systemctl. */
+/** Runs the shipped {@code etcd-agent-adapt} with a temporary root directory and a fake systemctl. */
 class AdaptScriptTest {
 
     private static final Path SCRIPT =
@@ -71,16 +71,14 @@ class AdaptScriptTest {
 
         assertEquals(1, reloadCount());
         assertFalse(second.stdout().contains("wrote"), second.stdout());
-        assertTrue(
-                first.stdout().contains("systemd has reloaded its units; next: systemctl restart etcd-agent\n"),
-                first.stdout());
+        assertTrue(first.stdout().contains("reloaded systemd; next: systemctl restart etcd-agent\n"), first.stdout());
 
         Command.Result removed = adapt("--remove");
         assertEquals(2, reloadCount());
-        assertTrue(removed.stdout().endsWith("systemd has reloaded its units\n"), removed.stdout());
+        assertTrue(removed.stdout().endsWith("reloaded systemd\n"), removed.stdout());
     }
 
-    /** polkit notices a change of its rules by itself, and the agent's unit has not changed. */
+    /** polkit reloads its rules automatically, and the agent's unit has not changed. */
     @Test
     void adapt_onlyRuleChanged_doesNotReload() throws Exception {
         simulateRunningSystemd();
@@ -98,7 +96,7 @@ class AdaptScriptTest {
 
         assertEquals(0, result.exitStatus());
         assertEquals(0, reloadCount());
-        assertTrue(result.stdout().endsWith("systemd is not running here, and will read its units when it starts\n"));
+        assertTrue(result.stdout().endsWith("systemd is not running; skipping daemon-reload\n"));
     }
 
     @Test
@@ -190,7 +188,7 @@ class AdaptScriptTest {
 
         assertEquals(0, result.exitStatus());
         assertFalse(read(AGENT).contains("ReadWritePaths"), read(AGENT));
-        assertTrue(result.stdout().contains("where etcd.service has its data is not known"), result.stdout());
+        assertTrue(result.stdout().contains("the data directory of etcd.service is unknown"), result.stdout());
     }
 
     @Test
@@ -236,7 +234,7 @@ class AdaptScriptTest {
         Command.Result result = adapt();
 
         assertEquals(0, result.exitStatus());
-        assertTrue(result.stdout().contains("systemd has no etcd.service here"), result.stdout());
+        assertTrue(result.stdout().contains("unit etcd.service not found"), result.stdout());
         assertEquals(List.of(), generatedFiles());
     }
 
@@ -295,7 +293,7 @@ class AdaptScriptTest {
         assertEquals(List.of(), generatedFiles());
     }
 
-    /** Without a name it would count as root. */
+    /** An empty user name would be treated as root. */
     @Test
     void adapt_uidWithoutName_failsWithoutWriting() throws Exception {
         unitProperties.put("User", "4000000001");
@@ -368,7 +366,7 @@ class AdaptScriptTest {
         return Files.readString(root.resolve(file));
     }
 
-    /** All files except the settings and the agent. */
+    /** Returns all files except the configuration file and the agent stub. */
     private List<String> generatedFiles() throws IOException {
         try (Stream<Path> paths = Files.walk(root)) {
             return paths.filter(Files::isRegularFile)

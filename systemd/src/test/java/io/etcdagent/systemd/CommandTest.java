@@ -86,7 +86,7 @@ class CommandTest {
 
         IOException e = assertThrows(IOException.class, command::run);
 
-        assertTrue(message(e).contains("did not end within 300 ms"), message(e));
+        assertTrue(message(e).contains("timed out after 300 ms"), message(e));
     }
 
     @Test
@@ -118,7 +118,7 @@ class CommandTest {
         thread.interrupt();
 
         assertTrue(interruptPreserved.await(60, TimeUnit.SECONDS));
-        assertTrue(message(Objects.requireNonNull(thrown.get())).contains("given up"));
+        assertTrue(message(Objects.requireNonNull(thrown.get())).contains("was interrupted"));
         try (Scanner scanner = new Scanner(pids, UTF_8)) {
             assertExited(scanner.nextLong());
             assertExited(scanner.nextLong());
@@ -131,7 +131,7 @@ class CommandTest {
 
         IOException e = assertThrows(IOException.class, command::run);
 
-        assertTrue(message(e).startsWith("no-such-program-here cannot be run"), message(e));
+        assertTrue(message(e).startsWith("cannot run no-such-program-here"), message(e));
     }
 
     private static String message(Exception e) {
@@ -146,7 +146,7 @@ class CommandTest {
         await(() -> {
             Path stat = Path.of("/proc", Long.toString(pid), "stat");
             try {
-                // Gone, or a zombie that some other parent has not reaped yet.
+                // A zombie has exited, even if its new parent has not reaped it yet.
                 return Files.readString(stat).matches("(?s).*\\) Z .*");
             } catch (IOException e) {
                 return true;
@@ -157,7 +157,7 @@ class CommandTest {
     private static void await(Condition condition) throws Exception {
         long start = System.nanoTime();
         while (!condition.isMet()) {
-            assertTrue(System.nanoTime() - start < TIMEOUT.toNanos(), "not within " + TIMEOUT);
+            assertTrue(System.nanoTime() - start < TIMEOUT.toNanos(), "timed out after " + TIMEOUT);
             Thread.onSpinWait();
         }
     }

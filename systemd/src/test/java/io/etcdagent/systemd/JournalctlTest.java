@@ -14,20 +14,20 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Uses a fake journalctl whose journal is a file. It imitates what journalctl of systemd 252 was seen to do. */
+/** Uses a fake journalctl that is backed by a file and mimics the behavior of systemd 252. */
 class JournalctlTest {
 
     private static final String INVOCATION_ID = "5aaa17d87a3e4a3aa22890d15729ec2b";
 
-    /** A cursor is the number of a line. */
+    /** The fake uses line numbers as cursors. */
     private static final String JOURNALCTL = """
             cd "$(dirname "$0")" || exit 9
             echo "$@" >>calls
-            [ -e refusal ] && { cat refusal >&2; exit 1; }
-            for word; do
-                case $word in
-                --lines=*) lines=${word#*=} ;;
-                --after-cursor=*) cursor=${word#*=} ;;
+            [ -e error ] && { cat error >&2; exit 1; }
+            for arg; do
+                case $arg in
+                --lines=*) lines=${arg#*=} ;;
+                --after-cursor=*) cursor=${arg#*=} ;;
                 esac
             done
             all=$(wc -l <entries)
@@ -112,7 +112,7 @@ class JournalctlTest {
 
     @Test
     void follow_moreThanOnePage_continuesOnNextCall() throws Exception {
-        appendEntries("begun");
+        appendEntries("first");
         follower.readNewLines();
         List<String> entries = numberedLines(Journalctl.PAGE_SIZE + 5);
         appendEntries(entries.toArray(String[]::new));
@@ -140,13 +140,13 @@ class JournalctlTest {
         appendEntries("one");
         follower.readNewLines();
         appendEntries("two");
-        Path refusal = directory.resolve("refusal");
-        Files.writeString(refusal, "No journal files were opened due to insufficient permissions.\n");
+        Path error = directory.resolve("error");
+        Files.writeString(error, "No journal files were opened due to insufficient permissions.\n");
 
         SystemdException e = assertThrows(SystemdException.class, follower::readNewLines);
 
         assertTrue(String.valueOf(e.getMessage()).contains("the group systemd-journal"), e.getMessage());
-        Files.delete(refusal);
+        Files.delete(error);
         assertEquals(List.of("two"), follower.readNewLines());
     }
 

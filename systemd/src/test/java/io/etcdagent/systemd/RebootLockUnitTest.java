@@ -11,7 +11,10 @@ import java.util.regex.Pattern;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
-/** The systemd of the test hosts has no soft reboot, so this checks the unit's pattern against systemctl's format. */
+/**
+ * The test hosts' systemd does not support soft reboots, so this checks the unit's pattern against systemctl's output
+ * format.
+ */
 final class RebootLockUnitTest {
 
     @ParameterizedTest

@@ -5,7 +5,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.attribute.PosixFilePermissions;
 
-/** A shell script that takes the place of a program of systemd. */
+/** Writes shell scripts that act as stubs for systemd's programs. */
 final class Script {
 
     private Script() {}

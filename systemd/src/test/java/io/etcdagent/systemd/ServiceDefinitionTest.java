@@ -10,7 +10,7 @@ import java.util.List;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** The input is what systemctl of systemd 252 printed for such units. */
+/** The input was captured from systemctl of systemd 252. */
 class ServiceDefinitionTest {
 
     private static final UnitName ETCD = new UnitName("etcd.service");

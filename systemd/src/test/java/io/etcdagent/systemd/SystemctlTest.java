@@ -80,13 +80,13 @@ class SystemctlTest {
     @CsvSource(
             delimiter = '|',
             value = {
-                "Failed to stop etcd.service: Interactive authentication required. | The polkit rule of etcd-agent",
-                "Failed to stop etcd.service: Access denied                        | The polkit rule of etcd-agent",
-                "Failed to start etcd.service: Unit etcd.service not found.        | systemd knows no unit etcd.service",
-                "Failed to stop etcd.service: Unit etcd.service not loaded.        | systemd knows no unit etcd.service",
+                "Failed to stop etcd.service: Interactive authentication required. | is not authorized to stop",
+                "Failed to stop etcd.service: Access denied                        | is not authorized to stop",
+                "Failed to start etcd.service: Unit etcd.service not found.        | etcd.service: unit not found",
+                "Failed to stop etcd.service: Unit etcd.service not loaded.        | etcd.service: unit not found",
                 "Failed to start etcd.service: Unit etcd.service is masked.        | systemctl unmask etcd.service",
-                "System has not been booted with systemd as init system (PID 1).   | systemd cannot be reached",
-                "Failed to connect to bus: Permission denied                       | systemd cannot be reached",
+                "System has not been booted with systemd as init system (PID 1).   | systemd is not running",
+                "Failed to connect to bus: Permission denied                       | systemd is not running",
                 "Job for etcd.service canceled.                                    | systemctl stop etcd.service failed",
             })
     void stop_failure_includesExplanationAndStderr(String stderr, String expectedMessage) throws Exception {
@@ -106,7 +106,7 @@ class SystemctlTest {
         String message = assertThrows(SystemdException.class, () -> systemctl.stop(ETCD, Duration.ofMillis(200)))
                 .toString();
 
-        assertTrue(message.contains("did not end within 200 ms"), message);
+        assertTrue(message.contains("timed out after 200 ms"), message);
     }
 
     @ParameterizedTest

@@ -16,18 +16,18 @@ import java.util.Optional;
 import java.util.concurrent.TimeUnit;
 
 /**
- * A cluster with the agents of an image, and the commands of an operator. It is never closed: the script that started
- * this program ends all its processes, however it ends.
+ * An etcd cluster with agents run from the JVM image. It is never closed, because quickstart.sh kills all processes on
+ * exit.
  */
 record DemoCluster(Path image, TestAgents agents) {
 
     private static final int WRITERS = 4;
     private static final Duration TIMEOUT = Duration.ofSeconds(60);
 
-    /** How many writes come before the measurement, so that it does not include compiling the code of the load. */
+    /** Writes before the measurement, to exclude the workload's JIT warm-up. */
     private static final int WARM_UP_WRITES = 500;
 
-    /** Starts that many members and agents. They have their default times, and etcd syncs its writes to disk. */
+    /** Starts the members and their agents, with production timeouts and with fsync enabled. */
     static DemoCluster start(Path image, int members) {
         AgentProgram agent =
                 AgentProgram.ofExecutable(image.resolve("bin/etcd-agent"), Map.of("ETCD_AGENT_HEALTH_INTERVAL", "5"));
@@ -48,13 +48,13 @@ record DemoCluster(Path image, TestAgents agents) {
         return cluster;
     }
 
-    /** Starts writers without pauses. */
+    /** Starts unthrottled writers. */
     Workload startWorkload() {
         List<URI> endpoints = agents.all().stream().map(TestAgent::endpoint).toList();
         return Workload.start(endpoints, WRITERS, Optional.empty(), Duration.ZERO);
     }
 
-    /** Returns a command of etcd-agentctl for the first agent. */
+    /** Returns an etcd-agentctl command line for the first agent. */
     List<String> ctlCommand(String... args) {
         List<String> command = new ArrayList<>(List.of(
                 image.resolve("bin/etcd-agentctl").toString(),
@@ -64,7 +64,7 @@ record DemoCluster(Path image, TestAgents agents) {
         return command;
     }
 
-    /** Whether a command succeeds, within three minutes for each member. */
+    /** Runs the command, and returns whether it succeeded within three minutes per member. */
     boolean run(ProcessBuilder command) throws IOException, InterruptedException {
         Process process = command.start();
         return process.waitFor(3L * agents.all().size(), TimeUnit.MINUTES) && process.exitValue() == 0;

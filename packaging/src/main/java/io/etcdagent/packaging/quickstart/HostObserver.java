@@ -18,25 +18,24 @@ import java.util.List;
 import java.util.Optional;
 
 /**
- * Writes to a cluster of test hosts and watches its members from outside, until its input ends. It prints "watching" as
- * soon as writes are acknowledged. For each line of its input it reads back every write that was acknowledged since the
- * last report, and prints a new report:
- *
+ * Writes to a cluster of test hosts and observes its members from outside, until standard input is closed. Prints
+ * "ready" once writes are acknowledged. For each input line, it reads back all writes acknowledged since the previous
+ * report, and prints a report:
  * <pre>
  * writes 1234
  * lost 0
  * stall 312 ms
  * down host1 from 2.310 s to 3.870 s
- * together host1 and host2
+ * overlap host1 and host2
  * reported LINE
  * </pre>
  *
- * <p>The last line repeats the line of the input. If a member does not answer, "unread" and the reason replace the
- * first three lines. After each report the writers connect again, with the certificates that exist then. An outage is
- * in every report whose time it overlaps.
+ * <p>The last line echoes the input line. If a member is unreachable, "unverified" and the reason replace the first
+ * three lines. After each report the writers reconnect with the current certificates. An outage appears in every report
+ * whose period it overlaps.
  *
- * <p>Arguments: the directory of the certificates, then NAME ADDRESS FILE for each member. FILE contains the pid of the
- * host's first process, and is missing while that host is off.
+ * <p>Arguments: the certificate directory, then NAME ADDRESS FILE for each member. FILE contains the PID of the host's
+ * init process, and is missing while the host is down.
  */
 final class HostObserver {
 
@@ -67,7 +66,7 @@ final class HostObserver {
                 try (Workload workload = Workload.start(endpoints, WRITERS, tls, WRITE_INTERVAL)) {
                     if (first) {
                         workload.awaitMore(25, TIMEOUT);
-                        System.out.println("watching");
+                        System.out.println("ready");
                         first = false;
                     }
                     request = requests.readLine();
@@ -97,26 +96,24 @@ final class HostObserver {
             System.out.println("lost " + lost);
             System.out.println("stall " + workload.maxStall().toMillis() + " ms");
         } catch (AssertionError e) {
-            System.out.println("unread " + e.getMessage());
+            System.out.println("unverified " + e.getMessage());
         }
     }
 
     private static void report(List<Outage> allOutages, Duration reportStart) {
         List<Outage> outages = allOutages.stream()
-                .filter(outage -> outage.end()
-                        .filter(end -> end.compareTo(reportStart) <= 0)
-                        .isEmpty())
+                .filter(outage -> outage.end().isEmpty() || outage.end().get().compareTo(reportStart) > 0)
                 .toList();
         for (Outage outage : outages) {
             System.out.println("down " + outage.member() + " from " + formatOffset(outage.start(), reportStart)
                     + outage.end()
                             .map(end -> " to " + formatOffset(end, reportStart))
-                            .orElse(" on"));
+                            .orElse(" until now"));
         }
         for (Outage outage : outages) {
             outages.stream()
                     .filter(outage::startedDuring)
-                    .forEach(other -> System.out.println("together " + other.member() + " and " + outage.member()));
+                    .forEach(other -> System.out.println("overlap " + other.member() + " and " + outage.member()));
         }
     }
 

@@ -15,13 +15,12 @@ import java.util.Optional;
 import java.util.stream.Collectors;
 
 /**
- * Demonstrates a rolling restart: every member is restarted under load, and watched from outside. Arguments: the
- * directory of the image, the number of members, and "keep" to leave the cluster running. The exit status is 0 only if
- * nothing went wrong.
+ * Demonstrates a rolling restart under write load, and reports the observed outages. Arguments: the image directory,
+ * the number of members, and optionally "keep" to leave the cluster running. Exits with 0 only if no problem was found.
  */
 final class Quickstart {
 
-    /** How many writes to wait for before and after the restart. */
+    /** The number of writes to wait for before and after the restart. */
     private static final int BASELINE_WRITES = 300;
 
     private static final Duration TIMEOUT = Duration.ofSeconds(60);
@@ -58,7 +57,7 @@ final class Quickstart {
                 }
             }
             workload.awaitMore(BASELINE_WRITES, TIMEOUT);
-            // This reads through every member, so all of them are healthy again.
+            // Reads from every member, which also verifies that all are healthy again.
             int lost = workload.stopAndFindLostWrites().size();
             List<Report.Row> rows = new ArrayList<>();
             for (TestAgent agent : agents) {
@@ -80,16 +79,16 @@ final class Quickstart {
     /** Prints how to use the cluster. A file named "kept" tells the script to leave it running. */
     private static void printUsage(DemoCluster cluster) throws IOException {
         List<TestAgent> agents = cluster.agents().all();
-        System.out.println("\nThe cluster is left running. To talk to the agents, each by its socket:");
+        System.out.println("\nThe cluster is still running. To query the agents:");
         agents.forEach(agent -> System.out.println(
                 "  " + cluster.image().resolve("bin/etcd-agentctl") + " --socket " + agent.socket() + " health"));
         System.out.println("  curl --unix-socket " + agents.get(0).socket() + " http://etcd-agent/v1/health");
-        System.out.println("To talk to etcd:");
+        System.out.println("To query etcd:");
         Path directory = Files.createFile(Path.of("kept").toAbsolutePath()).getParent();
         System.out.println("  ETCDCTL_API=3 " + EtcdBinaries.etcdctl() + " --endpoints "
                 + agents.stream().map(agent -> agent.endpoint().toString()).collect(Collectors.joining(","))
                 + " endpoint status -w table");
-        System.out.println("To stop all of it and remove " + directory + ":");
+        System.out.println("To stop the cluster and remove " + directory + ":");
         System.out.println("  bash packaging/quickstart.sh --stop " + directory);
     }
 }

@@ -9,15 +9,15 @@ import java.util.Optional;
 /**
  * The result of the rolling restart.
  *
- * @param lostWrites acknowledged writes that some member did not have afterwards
- * @param otherProblems other problems that were seen
+ * @param lostWrites the number of acknowledged writes that were missing on any member afterwards
+ * @param otherProblems problems that cannot be derived from the other components
  */
 record Report(
         List<Row> rows, int acknowledgedWrites, int lostWrites, Duration longestStall, List<String> otherProblems) {
 
     private static final String FORMAT = "%-8s %-15s %-10s %-10s %s";
 
-    /** A member, with its etcd before and after, and all its outages. */
+    /** A member, with its etcd process before and after the restart, and its outages. */
     record Row(
             String name,
             String address,
@@ -42,18 +42,18 @@ record Report(
         }
     }
 
-    /** Everything that went wrong; empty if nothing did. */
+    /** Returns all problems, or an empty list if the restart succeeded. */
     List<String> problems() {
         List<String> problems = new ArrayList<>(otherProblems);
         for (Row row : rows) {
             if (!row.wasRestarted()) {
                 problems.add(row.name() + " was not restarted");
             } else if (row.outages().size() != 1) {
-                problems.add(row.name() + " was down " + row.outages().size() + " times, where once is right");
+                problems.add(row.name() + " was down " + row.outages().size() + " times instead of once");
             }
         }
         if (acknowledgedWrites == 0) {
-            problems.add("no write was acknowledged: nothing was shown");
+            problems.add("no write was acknowledged");
         }
         if (lostWrites > 0) {
             problems.add(lostWrites + " acknowledged writes were lost");
@@ -65,7 +65,7 @@ record Report(
         List<String> lines = new ArrayList<>(
                 List.of("", String.format(FORMAT, "member", "address", "pid before", "pid after", "down for")));
         rows.forEach(row -> lines.add(row.format()));
-        problems().forEach(problem -> lines.add("NOT AS IT MUST BE: " + problem));
+        problems().forEach(problem -> lines.add("FAILED: " + problem));
         lines.add(String.format(
                 "rolling restart: %d/%d members restarted, %d acknowledged writes, %d lost, longest write stall %d ms",
                 rows.stream().filter(Row::wasRestarted).count(),

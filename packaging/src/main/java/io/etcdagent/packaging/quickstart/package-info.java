@@ -1,6 +1,6 @@
 /**
- * The programs that {@code packaging/quickstart.sh} and the tests on hosts run. {@link Quickstart} restarts a cluster
- * under load and reports what it saw. {@link HostObserver} loads and watches a cluster that others restart.
+ * Programs run by {@code packaging/quickstart.sh} and the host tests. {@link Quickstart} runs a rolling restart under
+ * load. {@link HostObserver} generates load and records outages while the host tests restart members.
  */
 @NullMarked
 package io.etcdagent.packaging.quickstart;

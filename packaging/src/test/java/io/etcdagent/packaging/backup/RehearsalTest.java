@@ -12,7 +12,7 @@ import java.util.List;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Runs the rehearsal with stand-ins for etcd's programs, on a backup that has authentication enabled. */
+/** Runs the restore rehearsal with stubs of etcd's binaries, for a backup with authentication enabled. */
 class RehearsalTest {
 
     private static final String ETCDUTL_WITH_HASHKV =

@@ -28,16 +28,16 @@ class ReportTest {
     @Test
     void problems_failedRun_listsEachProblem() {
         assertEquals(
-                List.of("seen", "node1 was not restarted", "2 acknowledged writes were lost"),
+                List.of("other problem", "node1 was not restarted", "2 acknowledged writes were lost"),
                 new Report(
                                 List.of(new Report.Row("node1", "127.64.0.1", BEFORE, BEFORE, List.of())),
                                 10,
                                 2,
                                 Duration.ZERO,
-                                List.of("seen"))
+                                List.of("other problem"))
                         .problems());
         assertEquals(
-                List.of("node1 was down 2 times, where once is right", "no write was acknowledged: nothing was shown"),
+                List.of("node1 was down 2 times instead of once", "no write was acknowledged"),
                 report(new Report.Row("node1", "127.64.0.1", BEFORE, AFTER, List.of(OUTAGE, OUTAGE)), 0, 0)
                         .problems());
     }

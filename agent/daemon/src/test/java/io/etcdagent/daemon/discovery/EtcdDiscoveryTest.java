@@ -323,7 +323,7 @@ class EtcdDiscoveryTest {
 
         assertEquals(Optional.empty(), result.member());
         assertTrue(
-                result.problems().get(0).describe().contains("systemd cannot be reached"),
+                result.problems().get(0).describe().contains("systemd is not running"),
                 result.problems().toString());
     }
 
