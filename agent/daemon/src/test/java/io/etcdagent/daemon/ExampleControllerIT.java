@@ -40,8 +40,8 @@ final class ExampleControllerIT {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(60);
     private static final long RUN_TIMEOUT_SECONDS = 180;
-    private static final Path PROGRAM =
-            Path.of("..", "..", "packaging", "packages", "examples", "roll-two-clusters.py").toAbsolutePath();
+    private static final Path PROGRAM = Path.of("..", "..", "packaging", "packages", "examples", "roll-two-clusters.py")
+            .toAbsolutePath();
 
     @TempDir
     private static Path directory;
