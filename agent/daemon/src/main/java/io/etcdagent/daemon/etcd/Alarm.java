@@ -4,13 +4,13 @@ import io.etcd.jetcd.api.AlarmMember;
 import java.util.List;
 
 /**
- * An active alarm of the cluster.
+ * An active cluster alarm.
  *
- * @param kind {@code NOSPACE}, {@code CORRUPT}, or the number of a kind that this agent does not know
+ * @param kind {@code NOSPACE}, {@code CORRUPT}, or the numeric value of an unrecognized alarm type
  */
 public record Alarm(MemberId member, String kind) {
 
-    /** Indexed by their numbers in etcd's rpc.proto ({@code AlarmType}); jetcd's copy of it lacks {@code CORRUPT}. */
+    /** Indexed by {@code AlarmType} value in etcd's rpc.proto. jetcd's copy of the enum lacks {@code CORRUPT}. */
     private static final List<String> KINDS = List.of("NONE", "NOSPACE", "CORRUPT");
 
     static Alarm of(AlarmMember alarm) {
@@ -20,7 +20,7 @@ public record Alarm(MemberId member, String kind) {
                 number >= 0 && number < KINDS.size() ? KINDS.get(number) : Integer.toString(number));
     }
 
-    /** The number of this kind in etcd's protocol. */
+    /** Returns the {@code AlarmType} value. */
     int number() {
         return KINDS.contains(kind) ? KINDS.indexOf(kind) : Integer.parseInt(kind);
     }

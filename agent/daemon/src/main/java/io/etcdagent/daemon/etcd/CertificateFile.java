@@ -8,11 +8,11 @@ import java.util.List;
 import java.util.Optional;
 
 /**
- * The certificates in a file: either CAs, each of which counts for itself, or one certificate followed by its
+ * The contents of a certificate file: either a bundle of independent CAs, or a leaf certificate followed by its
  * intermediates.
  *
- * @param certificates in file order; empty if the file cannot be read
- * @param readError why the file cannot be read, for operators
+ * @param certificates the certificates in file order; empty if the file is unreadable
+ * @param readError the error message if the file is unreadable
  */
 public record CertificateFile(Path file, List<CertificateInfo> certificates, Optional<String> readError) {
 
@@ -24,14 +24,15 @@ public record CertificateFile(Path file, List<CertificateInfo> certificates, Opt
         }
     }
 
-    /** The certificate that is presented to others, or the first CA; empty if the file cannot be read. */
+    /** Returns the leaf certificate or the first CA, or empty if the file is unreadable. */
     public Optional<CertificateInfo> first() {
         return certificates.stream().findFirst();
     }
 
-    /** When the file becomes useless: when its certificate expires or, for CAs, when the last of them does. */
+    /** Returns the expiry of the leaf certificate or, for a CA bundle, of the CA that expires last. */
     public Optional<Instant> expiry() {
-        return first().filter(CertificateInfo::trustAnchor).isPresent()
+        boolean isCaBundle = !certificates.isEmpty() && certificates.get(0).trustAnchor();
+        return isCaBundle
                 ? certificates.stream().map(CertificateInfo::notAfter).max(Comparator.naturalOrder())
                 : first().map(CertificateInfo::notAfter);
     }

@@ -16,13 +16,13 @@ import java.util.List;
 import java.util.Locale;
 
 /**
- * What a certificate says about itself.
+ * The attributes of an X.509 certificate that the agent checks.
  *
- * @param subject the distinguished name as in RFC 2253; the serial number if the subject is empty
- * @param trustAnchor whether it can be a trust anchor: it belongs to a CA, is self-signed, or is too old to tell
- * @param hosts the DNS names and IP addresses that it is valid for, without brackets
- * @param serverAuthentication whether clients accept it from a server: its extended key usage allows that, or is absent
- * @param clientAuthentication whether servers accept it from a client, by the same rule
+ * @param subject the RFC 2253 distinguished name, or the serial number if the subject is empty
+ * @param trustAnchor whether the certificate is a CA, is self-signed, or predates X.509 v3
+ * @param hosts the DNS and IP subject alternative names, without brackets
+ * @param serverAuthentication whether the extended key usage is absent or includes serverAuth
+ * @param clientAuthentication whether the extended key usage is absent or includes clientAuth
  */
 public record CertificateInfo(
         String subject,
@@ -37,10 +37,10 @@ public record CertificateInfo(
     private static final String CLIENT_AUTHENTICATION = "1.3.6.1.5.5.7.3.2";
     private static final String ANY_EXTENDED_KEY_USAGE = "2.5.29.37.0";
 
-    /** Older certificates have no extensions, so they do not state their purpose (RFC 5280, section 4.1.2.1). */
+    /** Earlier versions have no extensions and cannot declare their purpose (RFC 5280, section 4.1.2.1). */
     private static final int VERSION_WITH_EXTENSIONS = 3;
 
-    /** All certificates in a PEM file, in file order; at least one. */
+    /** Returns the certificates of a PEM file in file order. The list is never empty. */
     static List<CertificateInfo> read(Path file) throws TlsFilesException {
         List<CertificateInfo> certificates = new ArrayList<>();
         try {
@@ -49,7 +49,7 @@ public record CertificateInfo(
             }
             return certificates;
         } catch (CertificateParsingException e) {
-            throw new TlsFilesException(file, "not a readable certificate: " + e.getMessage(), e);
+            throw new TlsFilesException(file, "invalid certificate: " + e.getMessage(), e);
         }
     }
 
@@ -72,8 +72,8 @@ public record CertificateInfo(
     }
 
     /**
-     * Whether a CA in one file signed a certificate in another. Also true if a file cannot be read: that is reported
-     * where the file is used.
+     * Returns whether any certificate in the file is signed by a CA in the CA file. Returns true if either file is
+     * unreadable, because that error is reported where the file is used.
      */
     public static boolean isSignedBy(Path certificateFile, Path caFile) {
         try {
@@ -112,13 +112,13 @@ public record CertificateInfo(
     }
 
     /**
-     * Whether the certificate is valid for a host as a URL names it (RFC 6125). An IP address must be listed as such. A
-     * wildcard stands for exactly one label.
+     * Returns whether the certificate is valid for the host of a URL (RFC 6125). An IP address must match an IP SAN,
+     * and a wildcard matches exactly one label.
      */
     public boolean matchesHost(String host) {
         byte[] address = NetUtil.createByteArrayFromIpAddressString(host);
         if (address != null) {
-            // The same IPv6 address can be written in many ways.
+            // Compare bytes, because an IPv6 address has many textual forms.
             return hosts.stream()
                     .anyMatch(name -> Arrays.equals(address, NetUtil.createByteArrayFromIpAddressString(name)));
         }

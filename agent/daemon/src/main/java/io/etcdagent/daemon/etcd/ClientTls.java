@@ -20,10 +20,7 @@ import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/**
- * TLS for connections to members. Its files may be renewed while the agent runs: each call checks whether they have
- * changed.
- */
+/** The client TLS context for connections to etcd. Reloads certificates that are renewed at runtime. */
 public final class ClientTls {
 
     private static final Logger log = LoggerFactory.getLogger(ClientTls.class);
@@ -32,37 +29,37 @@ public final class ClientTls {
     private final LongSupplier nanoClock;
     private @Nullable FileReloader<SslContext> reloader;
 
-    /** Reads nothing yet. */
     public ClientTls(TlsFiles files, LongSupplier nanoClock) {
         this.files = files;
         this.nanoClock = nanoClock;
     }
 
-    /** Loads the files on first use, because checking the key is slow and must not delay the start of the agent. */
+    /** Initialized lazily, because validating the key is slow and must not delay agent startup. */
     private synchronized FileReloader<SslContext> reloader() {
         if (reloader == null) {
-            reloader = new FileReloader<>("The TLS files", files.all(), () -> createContext(files), log, nanoClock);
+            reloader = new FileReloader<>(
+                    "etcd client TLS files", files.all(), () -> createContext(files), log, nanoClock);
         }
         return reloader;
     }
 
     /**
-     * The context for new connections. Checks the files first, if a check is due.
+     * Returns the context for new connections, reloading the files if necessary.
      *
-     * @throws IllegalArgumentException if there have never been usable certificates; the message says why
+     * @throws IllegalArgumentException if the files have never been loaded successfully
      */
     SslContext context() {
         reloader().reloadIfChanged();
         return reloader().latest().orElseThrow(() -> new IllegalArgumentException(error().orElse("no certificates")));
     }
 
-    /** A number that changes with the certificates. Checks the files first, if a check is due. */
+    /** Returns a counter that increases with each reload, reloading the files first if necessary. */
     public long generation() {
         reloader().reloadIfChanged();
         return reloader().generation();
     }
 
-    /** Whether the client certificate on disk is valid now, and chains to the CA file on disk. */
+    /** Returns whether the client certificate on disk is currently valid and chains to the CA file on disk. */
     public boolean isClientCertificateTrusted() {
         if (files.cert().isEmpty()) {
             return false;
@@ -80,20 +77,20 @@ public final class ClientTls {
         }
     }
 
-    /** Why the current files are not used, with the remedy; empty if they are used. */
+    /** Returns the reason why the files on disk could not be loaded, or empty if they are in use. */
     public Optional<String> error() {
         return reloader().error();
     }
 
     /**
-     * Reads the files and makes a context of them, which uses the JDK's implementation of TLS.
+     * Creates a context from the files, using the JDK's TLS provider.
      *
-     * @throws TlsFilesException if a file is missing, unreadable or not PEM of its kind, or if the key does not match
-     *     the certificate
+     * @throws TlsFilesException if a file is missing, unreadable or malformed, or the key does not match the
+     *     certificate
      */
     public static SslContext createContext(TlsFiles files) throws TlsFilesException {
-        // etcd follows this order where it supports both kinds of ciphers: Go's crypto/tls assumes that a client which
-        // prefers ChaCha20 to AES has no hardware support for AES.
+        // etcd honors this order: Go's crypto/tls assumes that a client preferring ChaCha20 over AES lacks AES hardware
+        // support.
         SslContextBuilder builder = GrpcSslContexts.configure(SslContextBuilder.forClient(), SslProvider.JDK)
                 .ciphers(CipherOrder.fastestFirst(Http2SecurityUtil.CIPHERS), SupportedCipherSuiteFilter.INSTANCE)
                 .trustManager(AgentPem.of(files.ca()).trustManager());

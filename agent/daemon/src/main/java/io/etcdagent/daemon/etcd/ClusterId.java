@@ -1,14 +1,18 @@
 package io.etcdagent.daemon.etcd;
 
-/** A cluster's id: an unsigned 64-bit number, printed in hexadecimal. */
+/** A cluster ID: an unsigned 64-bit integer, printed in hexadecimal. */
 public record ClusterId(long value) {
 
-    /** Parses what {@link #hex} wrote; throws {@link NumberFormatException} for anything else. */
+    /**
+     * Parses the output of {@link #hex}.
+     *
+     * @throws NumberFormatException if the text is not a hexadecimal ID
+     */
     public static ClusterId parse(String hex) {
         return new ClusterId(Long.parseUnsignedLong(hex, 16));
     }
 
-    /** The id as etcd prints it. */
+    /** Formats the ID as etcd does. */
     public String hex() {
         return Long.toHexString(value);
     }

@@ -7,27 +7,27 @@ import java.nio.file.Path;
 import java.util.Optional;
 
 /**
- * Who the agent is to an etcd with authentication. A client that logs in with a password is that user. Any other client
- * is the user named by the common name of its certificate, if etcd requires certificates.
+ * The agent's identity when etcd authentication is enabled. etcd uses the logged-in user or, if it requires client
+ * certificates, the certificate's common name.
  *
- * @param login the user to log in as, if one is configured
- * @param certificate the client certificate that the agent presents, if there is one
- * @param prefix the prefix of the agent's own keys
+ * @param login the user and password, if configured
+ * @param certificate the client certificate, if configured
+ * @param prefix the key prefix of the agent
  */
 public record Credentials(Optional<EtcdLogin> login, Optional<Path> certificate, String prefix) {
 
     private static final String DEFAULT_USER = "etcd-agent";
 
-    /** The permission that a call needs if etcd has authentication. */
+    /** The permission that a call requires when authentication is enabled. */
     enum RequiredPermission {
-        /** For the agent's own keys. */
+        /** Read and write access to the agent's key prefix. */
         AGENT_KEYS,
-        /** For the keys that somebody asked to see. */
+        /** Read access to the keys that an API client requested. */
         USER_DATA,
         /**
-         * etcd's root role. Defragmenting needs it in all versions, moving leadership since 3.4.42 and 3.5.28, and the
-         * status since 3.4.42 and in 3.5.28 to 3.5.31. Since those versions the member list and alarms need a user,
-         * with any role; before, they needed none (etcdserver/api/v3rpc/maintenance.go, member.go).
+         * The root role. Required for defragmentation in all versions, for leadership transfer since 3.4.42 and 3.5.28,
+         * and for status since 3.4.42 and in 3.5.28 to 3.5.31. Since those versions, listing members and alarms
+         * requires an authenticated user with any role (etcdserver/api/v3rpc/maintenance.go, member.go).
          */
         ROOT;
 
@@ -41,29 +41,28 @@ public record Credentials(Optional<EtcdLogin> login, Optional<Path> certificate,
     }
 
     /**
-     * What to do about a refusal, as a sentence of its own.
+     * Returns the advice for a denied call, as complete sentences that end in a command.
      *
      * @param errorText etcd's error message
      */
     String remedy(RequiredPermission permission, String errorText) {
         if (errorText.contains("authentication failed") && login.isPresent()) {
             String user = login.get().user();
-            return "The password in " + login.get().passwordFile() + " is wrong for etcd's user " + user
-                    + ": correct it, or set it with: etcdctl user passwd " + user;
+            return "The password in " + login.get().passwordFile() + " is wrong for etcd user " + user
+                    + ". Correct the file, or change the password: etcdctl user passwd " + user;
         }
         if (errorText.contains("user name is empty")) {
-            return "Authentication is on in this cluster, but the agent has no user. Create one: "
-                    + grantCommands(DEFAULT_USER, "") + "; then set ETCD_AGENT_ETCD_USER=" + DEFAULT_USER
-                    + " and ETCD_AGENT_ETCD_PASSWORD_FILE in /etc/default/etcd-agent";
+            return "Authentication is enabled, but the agent has no etcd user. Set ETCD_AGENT_ETCD_USER=" + DEFAULT_USER
+                    + " and ETCD_AGENT_ETCD_PASSWORD_FILE in /etc/default/etcd-agent, and create the user: "
+                    + grantCommands(DEFAULT_USER, "");
         }
         String user = user();
         return switch (permission) {
-            case AGENT_KEYS -> "Grant it: " + grantCommands(user, login.isPresent() ? "" : " --no-password");
+            case AGENT_KEYS ->
+                "To grant access, run: " + grantCommands(user, login.isPresent() ? "" : " --no-password");
             case USER_DATA ->
-                "The agent reads as etcd's user " + user
-                        + ", who needs permission to read these keys: etcdctl role grant-permission ROLE --prefix=true"
-                        + " read PREFIX, with a role that " + user
-                        + " has; see: etcdctl user get " + user;
+                "etcd user " + user + " needs read permission on these keys. Find its roles with 'etcdctl user get "
+                        + user + "', then run: etcdctl role grant-permission ROLE --prefix=true read PREFIX";
             case ROOT -> "This version of etcd requires the root role: etcdctl user grant-role " + user + " root";
         };
     }

@@ -6,10 +6,11 @@ import io.grpc.Status;
 import java.util.Optional;
 import java.util.function.LongSupplier;
 import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
 
 /**
- * The connection to one endpoint: a gRPC channel, which connects when a call needs it. A new channel replaces it after
- * a failure, when the member has closed the connection, and when the certificates have changed.
+ * Manages the gRPC channel to one endpoint. The channel connects lazily, and is replaced after a connection failure, a
+ * disconnect, or a certificate reload.
  */
 final class EtcdChannel {
 
@@ -17,27 +18,27 @@ final class EtcdChannel {
     private final LongSupplier tlsGeneration;
 
     // Guarded by this.
-    private Optional<ManagedChannel> current = Optional.empty();
+    private @Nullable ManagedChannel current;
     private long currentTlsGeneration;
     private boolean closed;
 
     /**
-     * Opens nothing yet.
+     * Creates the holder without connecting.
      *
-     * @param factory makes a channel that has not connected yet, with the certificates of that moment. Throws an {@link
-     *     IllegalArgumentException} that says why if this agent cannot connect to the endpoint
-     * @param tlsGeneration gives a number that changes with the certificates
+     * @param factory creates an unconnected channel with the current certificates; throws {@link
+     *     IllegalArgumentException} if the endpoint is unsupported
+     * @param tlsGeneration a counter that changes when the certificates are reloaded
      */
     EtcdChannel(Supplier<ManagedChannel> factory, LongSupplier tlsGeneration) {
         this.factory = factory;
         this.tlsGeneration = tlsGeneration;
     }
 
-    /** The channel for the next call. Fails as that call would if this agent cannot connect to the endpoint. */
+    /** Returns the channel for the next call. Throws an UNAVAILABLE status if the endpoint is unsupported. */
     ManagedChannel get() {
         Optional<ManagedChannel> existing = current();
         try {
-            // Made without holding the lock, because it may have to resolve a host name.
+            // Create the channel outside the lock, because that may block on DNS.
             return existing.isPresent() ? existing.get() : install(factory.get());
         } catch (IllegalArgumentException e) {
             throw Status.UNAVAILABLE
@@ -47,44 +48,46 @@ final class EtcdChannel {
         }
     }
 
-    /** The channel that a call would use now; empty if the call would connect anew. */
+    /** Returns the channel that a call would use, or empty if the call would open a new one. */
     Optional<ManagedChannel> current() {
         long generation = tlsGeneration.getAsLong();
         synchronized (this) {
             if (generation != currentTlsGeneration && !closed) {
                 currentTlsGeneration = generation;
-                // The channel closes once the calls and watches on it have ended.
-                current.ifPresent(ManagedChannel::shutdown);
-                current = Optional.empty();
+                if (current != null) {
+                    // Graceful shutdown: calls and watches in progress continue.
+                    current.shutdown();
+                    current = null;
+                }
             }
-            // After a failed connection attempt gRPC fails calls without trying again, for up to two minutes. A member
-            // that has come back would look dead.
-            current.filter(channel -> channel.getState(false) == ConnectivityState.TRANSIENT_FAILURE)
-                    .ifPresent(this::drop);
-            return current;
+            // After a failed connection attempt, gRPC backs off for up to two minutes and fails calls
+            // immediately, so a recovered member would still appear to be down.
+            if (current != null && current.getState(false) == ConnectivityState.TRANSIENT_FAILURE) {
+                drop(current);
+            }
+            return Optional.ofNullable(current);
         }
     }
 
-    /** Uses the new channel, or the one that another thread has made meanwhile. */
+    /** Installs the new channel, unless another thread has installed one first. */
     private synchronized ManagedChannel install(ManagedChannel newChannel) {
-        if (closed || current.isPresent()) {
+        if (closed || current != null) {
             newChannel.shutdownNow();
-            return current.orElse(newChannel);
+            return current != null ? current : newChannel;
         }
-        current = Optional.of(newChannel);
+        current = newChannel;
         dropOnDisconnect(newChannel, ConnectivityState.IDLE);
         return newChannel;
     }
 
     /**
-     * Closes the channel as soon as the member starts to close the connection. An etcd that stops announces that to its
-     * clients (GOAWAY). Over TLS it then waits a second for clients that stay (goAwayTimeout of Go's HTTP/2 server),
-     * and gRPC would stay.
+     * Closes the channel as soon as the member sends GOAWAY. gRPC would keep the connection open, and over TLS a
+     * stopping etcd waits one second for such clients (goAwayTimeout in Go's HTTP/2 server).
      */
     private void dropOnDisconnect(ManagedChannel channel, ConnectivityState previousState) {
         channel.notifyWhenStateChanged(previousState, () -> {
             ConnectivityState state = channel.getState(false);
-            // This notification can come late: a channel that is idle again has had a connection, however short.
+            // The callback may run late: a channel that is IDLE again has connected and disconnected.
             if (previousState == ConnectivityState.READY || state == ConnectivityState.IDLE) {
                 drop(channel);
             } else {
@@ -93,18 +96,20 @@ final class EtcdChannel {
         });
     }
 
-    /** Closes the channel, unless it was replaced already: there may still be watches on it. */
+    /** Closes the channel, unless it has been replaced: a replaced channel may still carry watches. */
     private synchronized void drop(ManagedChannel channel) {
-        if (!closed && current.equals(Optional.of(channel))) {
-            current = Optional.empty();
+        if (!closed && channel.equals(current)) {
+            current = null;
             channel.shutdownNow();
         }
     }
 
-    /** Ends all calls, and returns the channel that is closing its socket. */
+    /** Cancels all calls and returns the channel that is shutting down, if any. */
     synchronized Optional<ManagedChannel> close() {
         closed = true;
-        current.ifPresent(ManagedChannel::shutdownNow);
-        return current;
+        if (current != null) {
+            current.shutdownNow();
+        }
+        return Optional.ofNullable(current);
     }
 }

@@ -13,203 +13,201 @@ import java.util.Optional;
 import java.util.function.Consumer;
 
 /**
- * One member's client endpoint. Calls go to this member only, and never fail over to another one.
+ * A client for a single etcd member. Calls never fail over to another member.
  *
- * <p>Every method blocks until etcd has answered or the deadline has passed. After that the call is over on the wire,
- * too. Do not call these methods on an event loop.
+ * <p>Methods block until etcd responds or the timeout expires, which also cancels the RPC. They must not be called on
+ * an event loop.
  */
 public interface EtcdConnection {
 
     URI endpoint();
 
     /**
-     * The member list as this member knows it; works without a quorum. After a {@link #linearizableRead} it includes
-     * every change that was made before that read.
+     * Returns the member's local view of the member list. Does not require a quorum. After a {@link #linearizableRead},
+     * the list reflects all changes made before that read.
      */
     MemberList members(Duration timeout) throws EtcdException;
 
-    /** What the member reports about itself; works without a quorum. */
+    /** Returns the member's status. Does not require a quorum. */
     MemberStatus status(Duration timeout) throws EtcdException;
 
     /**
-     * The cluster of the member at the other end of the connection, if {@link #status} has learned it since the
-     * connection was made. Makes no call. Another member at the same address, for instance after a restart, needs a new
-     * connection.
+     * Returns the cluster ID that {@link #status} reported on the current connection, without making a call. The value
+     * cannot be stale, because a different process at the same address requires a new connection.
      */
     Optional<ClusterId> cachedClusterId();
 
-    /**
-     * Makes a linearizable read at this member, as {@code etcdctl endpoint health} does. A missing permission counts as
-     * success.
-     */
+    /** Performs a linearizable read, like {@code etcdctl endpoint health}. A permission error counts as success. */
     void linearizableRead(Duration timeout) throws EtcdException;
 
     List<Alarm> alarms(Duration timeout) throws EtcdException;
 
-    /** Disarms one alarm; no effect if it is not active. */
+    /** Disarms an alarm. Does nothing if the alarm is not active. */
     void disarm(Alarm alarm, Duration timeout) throws EtcdException;
 
     /**
-     * Adds a member. If etcd refuses, the message of the exception says why.
+     * Adds a member.
      *
-     * @param learner whether to add it without a vote, until it is promoted. An etcd before 3.4 does not know learners,
-     *     ignores this and adds a voter, so callers must check the version of the cluster first
-     * @return the member, which has not started yet. Whether it is a learner is what etcd reports, not what was
-     *     requested
+     * @param learner whether to add a non-voting member. etcd before 3.4 ignores this flag and adds a voter, so callers
+     *     must check the cluster version first
+     * @return the new, unstarted member as reported by etcd, whose learner flag may differ from the request
      */
     Member addMember(List<URI> peerUrls, boolean learner, Duration timeout) throws EtcdException;
 
     /**
-     * Removes a member forever: its id is never used again. {@link EtcdException.Kind#NOT_FOUND} if it is gone already.
+     * Removes a member permanently; its ID is never reused.
      *
-     * @return the members that remain
+     * @return the remaining members
+     * @throws EtcdException of kind {@code NOT_FOUND} if the member has already been removed
      */
     MemberList removeMember(MemberId member, Duration timeout) throws EtcdException;
 
     /**
-     * Makes a learner a voter. etcd does that once the learner has nine tenths of the leader's log, and answers
-     * {@link EtcdException.Kind#REFUSED} until then. An etcd before 3.4 does not know this call.
+     * Promotes a learner to a voter. Requires etcd 3.4 or later.
+     *
+     * @throws EtcdException of kind {@code REFUSED} until the learner has 90% of the leader's log
      */
     MemberList promoteMember(MemberId learner, Duration timeout) throws EtcdException;
 
-    /** Asks this member, which must be the leader, to hand leadership to another voter. */
+    /** Transfers leadership to another voter. This member must be the leader. */
     void moveLeader(MemberId transferee, Duration timeout) throws EtcdException;
 
     /**
-     * Makes this member rewrite its backend file without the free pages, and returns when that is done. Until then the
-     * member serves nobody. It goes on even if the deadline passes.
+     * Defragments the member's database file. The member serves no requests until it has finished, and continues even
+     * if the call times out.
      */
     void defragment(Duration timeout) throws EtcdException;
 
     /**
-     * Sends the member's whole backend file as it is at one moment, and then its SHA-256 in 32 bytes; works without a
-     * quorum. The member sends no faster than the receiver takes it.
+     * Streams a consistent copy of the member's database file, followed by its 32-byte SHA-256. Does not require a
+     * quorum. A slow receiver applies backpressure.
      *
-     * @param timeout for the whole snapshot
-     * @param idleTimeout how long the member may send nothing; the time that the receiver takes does not count
-     * @throws IOException if the receiver threw it, which ends the call
+     * @param timeout the limit for the entire transfer
+     * @param idleTimeout the maximum time without data, excluding time spent in the receiver
+     * @throws IOException if the receiver throws it, which cancels the call
      */
     void snapshot(SnapshotReceiver receiver, Duration timeout, Duration idleTimeout) throws EtcdException, IOException;
 
-    /** The store's current revision, by a linearizable read. */
+    /** Returns the current revision, using a linearizable read. */
     long revision(Duration timeout) throws EtcdException;
 
     /**
-     * This member's hash over its keys; works without a quorum.
+     * Returns the hash of the member's keys. Does not require a quorum.
      *
-     * @param revision hashes up to this revision, or up to the newest one of the member if 0.
-     *     {@link EtcdException.Kind#REFUSED} if the member does not have that revision yet
+     * @param revision the revision to hash up to, or 0 for the member's latest
+     * @throws EtcdException of kind {@code REFUSED} if the member has not reached the revision
      */
     KvHash hashKv(long revision, Duration timeout) throws EtcdException;
 
     /**
-     * Compacts the history before a revision, in the whole cluster. Returns when this member has removed the old
-     * revisions from its backend file. {@link EtcdException.Kind#COMPACTED} if that was done before.
+     * Compacts the cluster's history up to a revision, and waits until this member has removed the old revisions from
+     * its database file.
+     *
+     * @throws EtcdException of kind {@code COMPACTED} if the revision is already compacted
      */
     void compact(long revision, Duration timeout) throws EtcdException;
 
-    /** Reads one key, linearizably. */
+    /** Reads a key, using a linearizable read. */
     Optional<KeyValue> get(String key, Duration timeout) throws EtcdException;
 
-    /** Reads all keys that begin with the prefix, linearizably, ordered by create revision, oldest first. */
+    /** Reads all keys with a prefix in ascending order of create revision, using a linearizable read. */
     List<KeyValue> list(String prefix, Duration timeout) throws EtcdException;
 
     /**
      * Reads a page of keys.
      *
-     * @param maxBytes the limit for the response
-     * @param canceller receives, before the call begins, a task that ends the call from any thread, on the wire too
-     * @return empty if the response is longer than the limit
-     * @throws EtcdException {@link EtcdException.Kind#COMPACTED} if the revision was compacted
+     * @param maxBytes the maximum response size
+     * @param canceller called before the RPC starts, with a task that cancels it from any thread
+     * @return the page, or empty if the response exceeds {@code maxBytes}
+     * @throws EtcdException of kind {@code COMPACTED} if the revision has been compacted
      */
     Optional<KeyPage> page(PageRequest request, int maxBytes, Duration timeout, Consumer<Runnable> canceller)
             throws EtcdException;
 
     /**
-     * Starts a watch that returns every change under a prefix, as fast as the caller takes them.
+     * Opens a pull-based watch on a prefix.
      *
-     * @param fromRevision the first revision whose changes to return, 0 for changes from now on
-     * @param timeout until the watch has begun; it may last for any time
+     * @param fromRevision the first revision to return, or 0 for future changes only
+     * @param timeout the limit for creating the watch; the watch itself never times out
      */
     WatchStream changes(byte[] prefix, long fromRevision, Duration timeout) throws EtcdException;
 
-    /** The leases that this member knows. Needs etcd 3.3 or newer. */
+    /** Lists the leases on this member. Requires etcd 3.3 or later. */
     List<LeaseId> leases(Duration timeout) throws EtcdException;
 
     /**
-     * What the leader knows about a lease. Fails without a leader.
+     * Returns the state of a lease. Requires a leader.
      *
-     * @throws EtcdException {@link EtcdException.Kind#NOT_FOUND} if the lease has expired
+     * @throws EtcdException of kind {@code NOT_FOUND} if the lease has expired
      */
     LeaseInfo lease(LeaseId lease, Duration timeout) throws EtcdException;
 
-    /** The users that etcd knows, by a linearizable read. Needs the root role if authentication is on. */
+    /** Lists users, using a linearizable read. Requires the root role if authentication is enabled. */
     UsersView users(Duration timeout) throws EtcdException;
 
-    /** The roles that etcd knows, by a linearizable read. Needs the root role if authentication is on. */
+    /** Lists roles, using a linearizable read. Requires the root role if authentication is enabled. */
     RolesView roles(Duration timeout) throws EtcdException;
 
     Transaction.Outcome commit(Transaction transaction, Duration timeout) throws EtcdException;
 
-    /** Grants a lease, in whole seconds; etcd may choose a longer time. */
+    /** Grants a lease. The TTL is rounded up to whole seconds, and etcd may increase it. */
     LeaseId grantLease(Duration timeToLive, Duration timeout) throws EtcdException;
 
     /**
-     * Renews a lease once. {@link EtcdException.Kind#NOT_FOUND} if it has expired.
+     * Renews a lease once.
      *
-     * @return the time to live that etcd granted, counted from when it handled the request
+     * @return the granted TTL, counted from when etcd handled the request
+     * @throws EtcdException of kind {@code NOT_FOUND} if the lease has expired
      */
     Duration keepAlive(LeaseId lease, Duration timeout) throws EtcdException;
 
-    /** Revokes a lease, which deletes its keys; no effect if the lease is gone already. */
+    /** Revokes a lease and deletes its keys. Does nothing if the lease does not exist. */
     void revokeLease(LeaseId lease, Duration timeout) throws EtcdException;
 
     /**
-     * Watches the keys under a prefix. Calls the listener, on a thread of the connection, after every change, and once
-     * more when the watch has ended for any reason. A call says only which keys have changed: read them again to learn
-     * their state.
+     * Watches a prefix asynchronously. The listener runs on the connection's executor after each change, and once more
+     * if the watch fails. It receives only key names, so callers must read the current values.
      *
-     * @return closes the watch without calling the listener again
+     * @return a handle that closes the watch without notifying the listener
      */
     Watch watch(String prefix, WatchListener listener);
 
-    /** A watch whose changes the caller asks for. For one thread, except for {@link #close}. */
+    /** A pull-based watch. Not thread-safe, except for {@link #close}. */
     interface WatchStream extends AutoCloseable {
 
-        /** Where the watch begins: the store's revision at that moment, and the cluster and member that answer. */
+        /** The cluster and member that serve the watch, and the revision at which it was created. */
         record WatchHeader(ClusterId cluster, MemberId member, long revision) {}
 
         WatchHeader header();
 
         /**
-         * Waits for the next changes, at least one. Finish with the previous page first: only this call asks etcd for
-         * more, so that no more than one page is in memory.
+         * Blocks until at least one change is available. Only this call requests more data from etcd, so memory is
+         * bounded to one batch if the caller has finished with the previous one.
          *
-         * @throws EtcdException if the watch has ended: {@link EtcdException.Kind#COMPACTED} if changes that were not
-         *     returned yet are gone, or after {@link #close}
+         * @throws EtcdException if the watch has failed or was closed; of kind {@code COMPACTED} if pending changes
+         *     have been compacted
          */
         WatchBatch next() throws EtcdException;
 
         /**
          * Like {@link #next()}, but with a deadline.
          *
-         * @throws EtcdException {@link EtcdException.Kind#TIMEOUT} if no changes came in time; the watch cannot be used
-         *     after that
+         * @throws EtcdException of kind {@code TIMEOUT} if the deadline expires, after which the watch is unusable
          */
         WatchBatch next(Deadline deadline) throws EtcdException;
 
-        /** Ends the watch, on the wire too. May be called from any thread, and more than once. */
+        /** Cancels the watch. Idempotent and thread-safe. */
         @Override
         void close();
     }
 
-    /** Receives the parts of a snapshot, one after the other, on the caller's thread. */
+    /** Receives the chunks of a snapshot in order, on the calling thread. */
     interface SnapshotReceiver {
 
         /**
-         * Takes the next bytes.
+         * Consumes the next chunk.
          *
-         * @param remaining how many bytes of the backend file are still to come, according to the member
+         * @param remaining the number of database bytes still to be sent, as reported by the member
          */
         void accept(ByteBuffer bytes, long remaining) throws IOException;
     }
@@ -220,36 +218,36 @@ public interface EtcdConnection {
     }
 
     interface WatchListener {
-        /** The watch has begun: every change from now on is reported. */
+        /** Called when the watch is established. All later changes are reported. */
         void onStart();
 
-        /** Some of these keys were written or deleted. */
+        /** Called with the keys that were written or deleted. */
         void onChange(List<String> keys);
 
-        /** The watch has ended, and not because we closed it. Watch again if needed. */
+        /** Called when the watch terminates for any reason other than {@link Watch#close}. It is not retried. */
         void onError(EtcdException cause);
     }
 
     /**
-     * Which keys to read, and how.
+     * The parameters of a range request.
      *
-     * @param from the first key, at least one byte
-     * @param end the first key after the range; empty for the single key {@code from}, one zero byte for no end
-     * @param limit the maximum number of keys, 0 for all
-     * @param revision reads the store as it was at this revision, 0 for now
-     * @param serializable whether the member may answer from its own state, which may be stale but needs no quorum (etcd's
-     *     "serializable")
-     * @param keysOnly leaves out the values
+     * @param from the first key; must not be empty
+     * @param end the exclusive end of the range; empty for the single key {@code from}, or one zero byte for no upper
+     *     bound
+     * @param limit the maximum number of keys, or 0 for no limit
+     * @param revision the revision to read at, or 0 for the latest
+     * @param serializable whether to allow a local read, which needs no quorum but may be stale
+     * @param keysOnly whether to omit values
      */
-    @SuppressWarnings("ArrayRecordComponent") // never compared, and nobody else has the arrays
+    @SuppressWarnings("ArrayRecordComponent") // never compared, and the arrays are not shared
     record PageRequest(byte[] from, byte[] end, int limit, long revision, boolean serializable, boolean keysOnly) {}
 
     /**
-     * What the leader knows about a lease.
+     * The state of a lease on the leader.
      *
-     * @param remaining until it expires, unless it is renewed
-     * @param keys the keys that are deleted with it
-     * @param keysIncluded false if there are too many keys to return
+     * @param remaining the remaining TTL
+     * @param keys the keys attached to the lease
+     * @param keysIncluded false if the keys were omitted because there are too many
      */
     record LeaseInfo(LeaseId id, Duration granted, Duration remaining, List<ByteString> keys, boolean keysIncluded) {}
 }

@@ -3,23 +3,24 @@ package io.etcdagent.daemon.etcd;
 import java.net.URI;
 import java.time.Duration;
 
-/** The connections to members, one for each endpoint. They share one event loop and the same certificates. */
+/** A cache of connections, one per endpoint. All share an event loop and a TLS configuration. */
 public interface EtcdConnections extends AutoCloseable {
 
     /**
-     * The connection to an endpoint; its first call opens it. If this agent cannot connect there, every call fails: a
-     * member may advertise a Unix socket, or https where no certificate authority is configured.
+     * Returns the connection to an endpoint, which opens on first use. If the endpoint is unsupported, such as a Unix
+     * socket or https without a configured CA, every call on the connection fails.
      */
     EtcdConnection get(URI endpoint);
 
-    /** Whether something accepts TCP connections at a client or peer URL. Implementations without sockets cannot say. */
+    /** Probes the TCP port of a client or peer URL. Implementations without sockets return {@code UNKNOWN}. */
     default PortState probePort(URI url, Duration timeout) {
         return PortState.UNKNOWN;
     }
 
     /**
-     * Checks that the endpoint accepts a new connection. An established one outlives its certificates, a firewall rule
-     * and the member's file descriptors. Implementations without sockets have nothing to check.
+     * Verifies that the endpoint accepts a new connection. An established connection proves less: it survives
+     * certificate expiry, new firewall rules and file descriptor exhaustion on the member. The default implementation
+     * does nothing.
      */
     default void checkNewConnection(URI endpoint, Duration timeout) throws EtcdException {}
 

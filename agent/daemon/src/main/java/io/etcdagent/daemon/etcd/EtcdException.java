@@ -5,26 +5,26 @@ import java.util.Optional;
 import java.util.OptionalLong;
 import org.jspecify.annotations.Nullable;
 
-/** A call to etcd that failed. The message is for operators. */
+/** Thrown when a call to etcd fails. The message is a short cause that callers embed in their own messages. */
 public final class EtcdException extends Exception {
 
     private static final long serialVersionUID = 1;
 
-    /** What went wrong, as far as it matters to callers. */
+    /** The failures that callers need to distinguish. */
     public enum Kind {
-        /** No connection: refused, reset, no route, or TLS failed. The call may or may not have been carried out. */
+        /** The connection or TLS handshake failed. The call may or may not have been applied. */
         UNREACHABLE,
-        /** No answer within the deadline. The call may or may not have been carried out. */
+        /** The call timed out. It may or may not have been applied. */
         TIMEOUT,
-        /** etcd answered that this user lacks the permission. */
+        /** Authentication failed, or the user lacks a permission. */
         PERMISSION_DENIED,
-        /** The lease or member does not exist, for instance because the lease has expired. */
+        /** The lease or member does not exist, for example because the lease has expired. */
         NOT_FOUND,
-        /** The revision was compacted, or etcd cancelled the watch. */
+        /** The revision has been compacted, or etcd canceled the watch. */
         COMPACTED,
-        /** etcd is out of space: it rejects puts and new leases until its alarm is disarmed. */
+        /** The NOSPACE alarm is active: etcd rejects puts and lease grants until it is disarmed. */
         NO_SPACE,
-        /** etcd answered with any other error. It certainly did not carry out the call. */
+        /** etcd returned any other error. The call was definitely not applied. */
         REFUSED
     }
 
@@ -45,17 +45,17 @@ public final class EtcdException extends Exception {
         this.oldestRevision = oldestRevision;
     }
 
-    /** The same failure, with the oldest revision that still exists after the compaction; 0 if that is unknown. */
+    /** Returns a copy that carries the oldest revision available after a compaction, or 0 if unknown. */
     public EtcdException withOldestRevision(long revision) {
         return new EtcdException(kind, getMessage(), this, revision);
     }
 
-    /** After a compaction, the oldest revision that still exists, if it is known. */
+    /** Returns the oldest available revision, if this is a compaction error and etcd reported it. */
     public OptionalLong oldestRevision() {
         return oldestRevision > 0 ? OptionalLong.of(oldestRevision) : OptionalLong.empty();
     }
 
-    /** Never null, unlike that of other exceptions. */
+    /** Returns the message, which is never null. */
     @Override
     public String getMessage() {
         return Objects.requireNonNull(super.getMessage());
@@ -65,7 +65,7 @@ public final class EtcdException extends Exception {
         return kind;
     }
 
-    /** Why the TLS handshake failed; empty if the call failed for another reason. */
+    /** Returns the type of TLS handshake failure, or empty if the cause is not a TLS failure. */
     public Optional<TlsFailure> tlsFailure() {
         return TlsFailure.of(this);
     }

@@ -8,26 +8,26 @@ import java.util.function.LongSupplier;
 import java.util.function.Supplier;
 
 /**
- * Reads and writes the cluster's keys through any member that answers. Each call decides anew in which order it tries
- * the members; those that will not be stopped come first.
+ * Sends a call to one member after another until one succeeds. The order is recomputed for each call, preferring
+ * members that are not about to be stopped.
  *
- * <p>A call that may or may not have had an effect is repeated at the next member. That is safe, because every
- * transaction made here has a condition, so that a second attempt changes nothing more. But it also means that a
- * condition can fail because an earlier attempt succeeded. Callers find out by reading.
+ * <p>A call with an unknown outcome is retried on the next member. This is safe because every transaction is
+ * conditional and therefore idempotent. As a consequence, a condition may fail because an earlier attempt succeeded;
+ * callers must read the key to find out.
  */
 public class EtcdFailover {
 
-    /** One call, at one member. */
+    /** A single attempt against one member. */
     public interface Call<T> {
         T apply(EtcdConnection member, Duration timeout) throws EtcdException;
     }
 
-    /** Throws if a member must not be asked, or if it is not known whether it may. */
+    /** Throws if a member must be skipped or cannot be verified. */
     private interface MemberCheck {
         void verify(EtcdConnection member, Duration timeout) throws EtcdException;
     }
 
-    /** Refusals that are about the cluster, so that every member would give them (api/v3rpc/rpctypes/error.go). */
+    /** Errors that every member would return (api/v3rpc/rpctypes/error.go). */
     private static final List<String> CLUSTER_WIDE_ERRORS = List.of(
             "member ID already exist",
             "Peer URLs already exists",
@@ -39,19 +39,19 @@ public class EtcdFailover {
     private final LongSupplier nanoClock;
     private final MemberCheck memberCheck;
 
-    /** Asks every member in the order, whatever cluster it belongs to. */
+    /** Creates an instance that does not check the cluster ID of the members. */
     public EtcdFailover(
             Supplier<List<EtcdConnection>> orderedMembers, Duration perMemberTimeout, LongSupplier nanoClock) {
         this(orderedMembers, perMemberTimeout, nanoClock, (member, timeout) -> {});
     }
 
     /**
-     * Asks members of one cluster only. No other cluster is written to, even if its etcd now serves an address at which
-     * one of our members was seen a moment ago.
+     * Creates an instance that only uses members of the given cluster, so it never writes to another cluster that has
+     * taken over a member's address.
      *
-     * @param orderedMembers the members to ask, first choice first
-     * @param perMemberTimeout how long one member may take before the next is asked
-     * @param cluster the cluster; nobody is asked while it is not known
+     * @param orderedMembers the members in order of preference
+     * @param perMemberTimeout the timeout of each attempt
+     * @param cluster the expected cluster ID; all calls fail while it is empty
      */
     public EtcdFailover(
             Supplier<List<EtcdConnection>> orderedMembers,
@@ -76,20 +76,20 @@ public class EtcdFailover {
         this.memberCheck = memberCheck;
     }
 
-    /** Asks the same members as another instance. */
+    /** Creates an instance with the same configuration as {@code source}. */
     protected EtcdFailover(EtcdFailover source) {
         this(source.orderedMembers, source.perMemberTimeout, source.nanoClock, source.memberCheck);
     }
 
-    /** The members in the order in which they would be asked now. */
+    /** Returns the members in their current order of preference. */
     public final List<EtcdConnection> members() {
         return orderedMembers.get();
     }
 
     /**
-     * Asks one member after another until one gives an answer for the cluster, or the time is up.
+     * Tries each member until one succeeds, one returns a cluster-wide error, or the timeout expires.
      *
-     * @param totalTimeout for all attempts together
+     * @param totalTimeout the limit for all attempts together
      */
     public final <T> T call(Duration totalTimeout, Call<T> call) throws EtcdException {
         Deadline deadline = Deadline.after(totalTimeout, nanoClock);
@@ -108,13 +108,12 @@ public class EtcdFailover {
                 lastError = Optional.of(e);
             }
         }
-        throw lastError.orElseGet(
-                () -> new EtcdException(EtcdException.Kind.UNREACHABLE, "no member of the cluster is known"));
+        throw lastError.orElseGet(() -> new EtcdException(EtcdException.Kind.UNREACHABLE, "no etcd members available"));
     }
 
     /**
-     * Whether every other member would give the same answer. That is not so if this member is overloaded, damaged or
-     * cut off.
+     * Returns whether all members would return the same error, unlike the errors of an overloaded, corrupt or
+     * partitioned member.
      */
     private static boolean isClusterWide(EtcdException error) {
         return switch (error.kind()) {
@@ -125,27 +124,25 @@ public class EtcdFailover {
     }
 
     /**
-     * Throws unless the member belongs to that cluster. This is cheap, because the connection usually knows its
-     * cluster.
+     * Throws unless the member belongs to the cluster. Usually makes no call, because the connection caches the cluster
+     * ID.
      */
     private static void requireSameCluster(Optional<ClusterId> cluster, EtcdConnection member, Duration timeout)
             throws EtcdException {
         if (cluster.isEmpty()) {
-            throw skipped(member, "this agent does not know yet which cluster it belongs to");
+            throw skipped(member, "the local cluster ID has not been determined yet");
         }
         Optional<ClusterId> cachedId = member.cachedClusterId();
         ClusterId actualId =
                 cachedId.isPresent() ? cachedId.get() : member.status(timeout).clusterId();
         if (!actualId.equals(cluster.get())) {
             throw skipped(
-                    member,
-                    "it belongs to cluster " + actualId.hex() + ", and this agent to cluster "
-                            + cluster.get().hex());
+                    member, "cluster ID mismatch: expected " + cluster.get().hex() + ", found " + actualId.hex());
         }
     }
 
     private static EtcdException skipped(EtcdConnection member, String reason) {
-        return new EtcdException(EtcdException.Kind.REFUSED, member.endpoint() + " is not asked: " + reason);
+        return new EtcdException(EtcdException.Kind.REFUSED, reason + " (" + member.endpoint() + ")");
     }
 
     public Optional<KeyValue> get(String key, Duration totalTimeout) throws EtcdException {

@@ -25,11 +25,10 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Reads what etcd serves over plain HTTP, with blocking sockets, for a thread that does so now and then.
+ * A minimal blocking HTTP client for occasional requests to etcd's HTTP endpoints.
  *
- * <p>It speaks HTTP/1.0, to which Go's server sends the body unencoded and then closes the connection, so there is
- * nothing to decode. In TLS it negotiates no protocol (ALPN): etcd offers only HTTP/2 there, and falls back to HTTP/1
- * for clients that do not ask.
+ * <p>It uses HTTP/1.0, so Go's server sends an unchunked body and closes the connection. It does not use ALPN: etcd
+ * offers only HTTP/2 there, and falls back to HTTP/1 for clients without ALPN.
  */
 public final class EtcdHttp {
 
@@ -37,7 +36,7 @@ public final class EtcdHttp {
 
     private static final int MAX_HEADER_BYTES = 8 << 10;
 
-    /** Ten times the size of the metrics of a member that has used all its gRPC methods. */
+    /** Ten times the size of /metrics on a member that has served every gRPC method. */
     private static final int MAX_RESPONSE_BYTES = 2 << 20;
 
     private static final Pattern STATUS_LINE = Pattern.compile("HTTP/1\\.\\d ([1-5]\\d\\d)\\b");
@@ -45,12 +44,12 @@ public final class EtcdHttp {
     private final Optional<ClientTls> tls;
     private final LongSupplier nanoClock;
 
-    /** A response, whatever its status. */
+    /** An HTTP response with any status code. */
     public record Response(int status, String body) {}
 
     /**
-     * The server closed the connection before the request was sent. With TLS 1.3, a server that rejects the client's
-     * certificate may do that before the client has finished the handshake, so that its alert is never read.
+     * Thrown when the server closes the connection before the request is sent. With TLS 1.3, a server that rejects the
+     * client certificate may do so before the client can read the alert.
      */
     public static final class ConnectionAbortedException extends IOException {
 
@@ -61,38 +60,41 @@ public final class EtcdHttp {
         }
     }
 
-    /** @param tls how to speak to {@code https} endpoints */
+    /**
+     * Creates a client.
+     *
+     * @param tls the TLS configuration for {@code https} endpoints
+     */
     public EtcdHttp(Optional<ClientTls> tls, LongSupplier nanoClock) {
         this.tls = tls;
         this.nanoClock = nanoClock;
     }
 
     /**
-     * Makes one GET request.
+     * Sends a GET request.
      *
-     * @param timeout for everything except resolving the host name
-     * @throws IOException with a message for operators
+     * @param timeout the limit for the entire request, excluding DNS resolution
      */
     public Response get(URI endpoint, String path, Duration timeout) throws IOException {
         return parseResponse(exchange(endpoint, path, timeout, MAX_RESPONSE_BYTES + 1));
     }
 
     /**
-     * Like {@link #get}, but returns as soon as the response begins. On its peer port, etcd can take seconds to close the
-     * connection after a response.
+     * Like {@link #get}, but returns after the first byte of the response. On the peer port, etcd can take seconds to
+     * close the connection.
      */
     public void probe(URI endpoint, String path, Duration timeout) throws IOException {
         if (exchange(endpoint, path, timeout, 1).length == 0) {
-            throw new IOException("the connection was closed without a response");
+            throw new IOException("connection closed without a response");
         }
     }
 
     private byte[] exchange(URI endpoint, String path, Duration timeout, int maxBytes) throws IOException {
         if (Thread.currentThread().isInterrupted()) {
-            throw new InterruptedIOException("this agent is shutting down");
+            throw new InterruptedIOException("the agent is shutting down");
         }
         Deadline deadline = Deadline.after(timeout, nanoClock);
-        // A member is asked directly, whatever proxy the machine's environment names.
+        // Bypass any proxy configured in the environment.
         try (Socket plain = new Socket(Proxy.NO_PROXY)) {
             closeAfter(timeout, plain);
             Socket socket = connect(plain, endpoint);
@@ -100,13 +102,13 @@ public final class EtcdHttp {
             send(socket, request);
             return socket.getInputStream().readNBytes(maxBytes);
         } catch (UnknownHostException e) {
-            throw new IOException("no address is known for host " + UrlHost.of(endpoint), e);
+            throw new IOException("cannot resolve host " + UrlHost.of(endpoint), e);
         } catch (IOException e) {
-            throw deadline.isExpired() ? new IOException("no answer within " + timeout.toMillis() + " ms", e) : e;
+            throw deadline.isExpired() ? new IOException("timed out after " + timeout.toMillis() + " ms", e) : e;
         }
     }
 
-    /** With TLS, the first write makes the handshake. */
+    /** With TLS, the first write performs the handshake. */
     private static void send(Socket socket, String request) throws IOException {
         try {
             socket.getOutputStream().write(request.getBytes(StandardCharsets.US_ASCII));
@@ -117,8 +119,8 @@ public final class EtcdHttp {
     }
 
     /**
-     * Closes the socket after the timeout. A socket's own read timeout starts again with each byte, so a server that
-     * sends one byte now and then could keep us waiting forever.
+     * Closes the socket after the timeout. SO_TIMEOUT is not enough: it restarts with every byte, so a trickling server
+     * could block the caller indefinitely.
      */
     private static void closeAfter(Duration timeout, Socket socket) {
         CompletableFuture.delayedExecutor(timeout.toNanos(), TimeUnit.NANOSECONDS, Runnable::run)
@@ -126,7 +128,7 @@ public final class EtcdHttp {
                     try {
                         socket.close();
                     } catch (IOException e) {
-                        log.debug("a connection to etcd could not be closed: {}", e.getMessage());
+                        log.debug("Cannot close the connection to etcd: {}", e.getMessage());
                     }
                 });
     }
@@ -138,15 +140,15 @@ public final class EtcdHttp {
         if (headerEnd < 0) {
             throw new IOException(
                     response.length < MAX_HEADER_BYTES
-                            ? "the answer ends within its head"
-                            : "the head of the answer is longer than " + MAX_HEADER_BYTES + " bytes");
+                            ? "incomplete response headers"
+                            : "response headers exceed " + MAX_HEADER_BYTES + " bytes");
         }
         Matcher status = STATUS_LINE.matcher(headers);
         if (!status.lookingAt()) {
-            throw new IOException("it does not speak HTTP/1");
+            throw new IOException("not an HTTP/1 response");
         }
         if (response.length > MAX_RESPONSE_BYTES) {
-            throw new IOException("the answer is longer than " + MAX_RESPONSE_BYTES + " bytes");
+            throw new IOException("response exceeds " + MAX_RESPONSE_BYTES + " bytes");
         }
         int bodyStart = headerEnd + 4;
         return new Response(
@@ -157,14 +159,14 @@ public final class EtcdHttp {
     private Socket connect(Socket plain, URI endpoint) throws IOException {
         int port = UrlHost.port(endpoint);
         if (port < 0) {
-            throw new IOException("it is not a URL with host and port");
+            throw new IOException("the URL has no host or port");
         }
         String host = UrlHost.of(endpoint).replaceFirst("^\\[(.*)\\]$", "$1");
         plain.connect(new InetSocketAddress(host, port));
         return "https".equals(endpoint.getScheme()) ? wrapWithTls(plain, host, port) : plain;
     }
 
-    /** Sets up TLS with the same certificates, ciphers and host name verification as gRPC. */
+    /** Uses the same certificates, cipher suites and host name verification as the gRPC connections. */
     private Socket wrapWithTls(Socket plain, String host, int port) throws IOException {
         if (tls.isEmpty()) {
             throw new IOException("no certificate authority is configured");

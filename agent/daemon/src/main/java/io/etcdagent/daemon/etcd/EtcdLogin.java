@@ -10,14 +10,13 @@ import java.nio.file.attribute.PosixFilePermission;
 import java.util.Optional;
 
 /**
- * A user of an etcd with authentication. Each login reads the password file again, so changing the password needs no
- * restart.
+ * An etcd user and its password file. The file is read at every login, so a password change needs no restart.
  *
- * @param passwordFile its first line is the password; only its owner and group may be able to read it
+ * @param passwordFile contains the password on its first line; must not be world-readable
  */
 public record EtcdLogin(String user, Path passwordFile) {
 
-    /** What is wrong with the file, with the remedy; empty if it contains a password. */
+    /** Returns the reason why the password file is unusable, or empty if it is valid. */
     public Optional<String> error() {
         try {
             password();
@@ -27,22 +26,20 @@ public record EtcdLogin(String user, Path passwordFile) {
         }
     }
 
-    /** @throws IOException with a message for operators */
     String password() throws IOException {
         try {
             if (Files.getPosixFilePermissions(passwordFile).contains(PosixFilePermission.OTHERS_READ)) {
-                throw new IOException(passwordFile + ": every user of this host may read the password of etcd's user "
-                        + user + ", so it is not used; fix it with: chmod o-rwx " + passwordFile);
+                throw new IOException(passwordFile + ": the password of etcd user " + user
+                        + " must not be world-readable. Run: chmod o-rwx " + passwordFile);
             }
             String password = Files.readString(passwordFile).lines().findFirst().orElse("");
             if (password.isEmpty()) {
-                throw new IOException(passwordFile + ": its first line, which should be the password of etcd's user "
-                        + user + ", is empty");
+                throw new IOException(
+                        passwordFile + ": the first line is empty (expected the password of etcd user " + user + ")");
             }
             return password;
         } catch (NoSuchFileException e) {
-            throw new IOException(
-                    passwordFile + ": no such file; it should contain the password of etcd's user " + user, e);
+            throw new IOException(passwordFile + ": no such file (expected the password of etcd user " + user + ")", e);
         } catch (AccessDeniedException e) {
             throw new IOException(passwordFile + ": " + ReadAccess.describeDenial(passwordFile), e);
         }

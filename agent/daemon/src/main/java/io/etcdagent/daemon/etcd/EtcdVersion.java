@@ -6,7 +6,7 @@ import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 
-/** A released version of etcd, as its members report it and operators write it. */
+/** An etcd release version. */
 public record EtcdVersion(int major, int minor, int patch) implements Comparable<EtcdVersion> {
 
     private static final Pattern PATTERN =
@@ -16,7 +16,9 @@ public record EtcdVersion(int major, int minor, int patch) implements Comparable
             .thenComparingInt(EtcdVersion::minor)
             .thenComparingInt(EtcdVersion::patch);
 
-    /** Parses {@code 3.5.16}, {@code v3.5} or {@code 3.5.0-rc.1}; missing parts count as 0, a suffix is ignored. */
+    /**
+     * Parses {@code 3.5.16}, {@code v3.5} or {@code 3.5.0-rc.1}. Missing components are 0, and suffixes are ignored.
+     */
     public static Optional<EtcdVersion> parse(String text) {
         Matcher matcher = PATTERN.matcher(text.strip());
         return matcher.matches()

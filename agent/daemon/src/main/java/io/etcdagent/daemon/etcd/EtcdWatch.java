@@ -31,28 +31,29 @@ import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
+import org.jspecify.annotations.Nullable;
 
-/** A watch on a stream of its own, so that ending the stream ends the watch on the server. */
+/** A watch on a dedicated gRPC stream, so that canceling the stream also removes the watcher on the server. */
 final class EtcdWatch {
 
-    /** For logging in, if the caller sets no deadline; the watch itself has none. */
+    /** Applies only to the login of an asynchronous watch; the watch itself never times out. */
     private static final Duration LOGIN_TIMEOUT = Duration.ofSeconds(5);
 
     private static final WatchResponse SERVER_ENDED = WatchResponse.newBuilder()
-            .setCancelReason("the server ended the stream")
+            .setCancelReason("stream closed by the server")
             .build();
 
     /**
-     * {@code WatchCreateRequest.fragment}, which etcd's rpc.proto has since 3.4 and jetcd's copy lacks. An unknown
-     * field is encoded in the same way, and an etcd that does not know it ignores it.
+     * {@code WatchCreateRequest.fragment}, added in etcd 3.4 but missing from jetcd's rpc.proto. An unknown field has
+     * the same encoding, and older servers ignore it.
      */
     private static final UnknownFieldSet FRAGMENT = UnknownFieldSet.newBuilder()
             .addField(8, UnknownFieldSet.Field.newBuilder().addVarint(1).build())
             .build();
 
     /**
-     * Sets the limit for a response, in bytes. An etcd that is asked for fragments exceeds it only if its
-     * {@code --max-request-bytes} is above the default of 1.5 MiB, or if it is older than 3.4.
+     * Limits the response size. With fragmentation, etcd exceeds the limit only if it is older than 3.4 or {@code
+     * --max-request-bytes} is above the default of 1.5 MiB.
      */
     private static final CallOptions OPTIONS = CallOptions.DEFAULT.withMaxInboundMessageSize(2 << 20);
 
@@ -63,14 +64,13 @@ final class EtcdWatch {
     private final String action;
     private final RequiredPermission permission;
     private final WatchRequest request;
-    private final Optional<String> token;
+    private final @Nullable String token;
     private final Channel channel;
 
     /**
-     * Logs in if the member requires it.
+     * Prepares the request, and logs in if necessary.
      *
-     * @param action what the watch does, for operators
-     * @param loginDeadline until when it must have logged in
+     * @param action the name of the call in error messages
      */
     private EtcdWatch(
             RpcInvoker invoker,
@@ -91,8 +91,8 @@ final class EtcdWatch {
                         .setProgressNotify(true)
                         .setUnknownFields(FRAGMENT))
                 .build();
-        // With this header etcd ends the stream when the member has lost its leader (clientv3.WithRequireLeader).
-        // Without it a watch at a member that is cut off from the others would stay silent forever.
+        // This header makes etcd close the stream when the member loses its leader (clientv3.WithRequireLeader).
+        // Otherwise, a watch on a partitioned member would hang indefinitely.
         Metadata headers = new Metadata();
         headers.put(Metadata.Key.of("hasleader", Metadata.ASCII_STRING_MARSHALLER), "true");
         try {
@@ -104,9 +104,9 @@ final class EtcdWatch {
         }
     }
 
-    /** Tells a listener which keys under a prefix have changed; see {@link EtcdConnection#watch}. */
+    /** Implements {@link EtcdConnection#watch}. */
     static Watch listen(RpcInvoker invoker, String prefix, WatchListener listener) {
-        String action = "watch keys under " + prefix;
+        String action = "watch on " + prefix;
         try {
             byte[] prefixBytes = prefix.getBytes(StandardCharsets.UTF_8);
             Deadline loginDeadline = Deadline.after(LOGIN_TIMEOUT, System::nanoTime);
@@ -121,23 +121,22 @@ final class EtcdWatch {
         }
     }
 
-    /** Returns every change under a prefix to a caller that asks for them; see {@link EtcdConnection#changes}. */
+    /** Implements {@link EtcdConnection#changes}. */
     static WatchStream read(RpcInvoker invoker, byte[] prefix, long fromRevision, Duration timeout)
             throws EtcdException {
         Deadline deadline = Deadline.after(timeout, System::nanoTime);
-        EtcdWatch watch =
-                new EtcdWatch(invoker, "watch keys", RequiredPermission.USER_DATA, prefix, fromRevision, deadline);
+        EtcdWatch watch = new EtcdWatch(invoker, "watch", RequiredPermission.USER_DATA, prefix, fromRevision, deadline);
         BlockingClientCall<WatchRequest, WatchBatch> call =
                 ClientCalls.blockingBidiStreamingCall(watch.channel, METHOD, OPTIONS);
         try {
             WatchBatch firstBatch = watch.readBatch(() -> {
-                // Waits until there is a connection.
+                // Blocks until the channel is connected.
                 call.write(watch.request, deadline.remaining().toNanos(), TimeUnit.NANOSECONDS);
                 return call.read(deadline.remaining().toNanos(), TimeUnit.NANOSECONDS);
             });
             return watch.new BlockingWatch(call, firstBatch.metadata().getHeader());
         } catch (EtcdException e) {
-            call.cancel("the watch has not begun", e);
+            call.cancel("watch creation failed", e);
             throw e;
         }
     }
@@ -166,22 +165,19 @@ final class EtcdWatch {
                 .mapWatchCanceled(action, permission, response.getCompactRevision(), response.getCancelReason()));
     }
 
-    /** Makes the next watch log in first, if this one ended for lack of a valid token. */
+    /** Makes the next watch log in first if this one failed because of a missing or invalid token. */
     private EtcdException recordAuthError(EtcdException error) {
         invoker.recordAuthError(token, error.getMessage());
         return error;
     }
 
-    /** No call to the listener begins after {@link #close}; one that is running on another thread goes on. */
+    /** No callback starts after {@link #close}, but one already running on another thread may finish. */
     private final class AsyncWatch implements Watch, StreamObserver<WatchBatch> {
 
         private final WatchListener listener;
         private final ClientCall<WatchRequest, WatchBatch> call = channel.newCall(METHOD, OPTIONS);
 
-        /**
-         * Set once, when the watch ends: by {@link #close}, which makes no more calls to the listener, or by etcd, with
-         * the last call.
-         */
+        /** Set by {@link #close}, or before the final {@code onError} callback. */
         private final AtomicBoolean finished = new AtomicBoolean();
 
         AsyncWatch(WatchListener listener) {
@@ -229,13 +225,13 @@ final class EtcdWatch {
         }
 
         private void cancel() {
-            call.cancel("the watch is closed", null);
+            call.cancel("watch closed", null);
         }
     }
 
     /**
-     * Asks for the next response when the previous one was taken, so that hardly more than one is in memory. Meanwhile
-     * etcd holds back the changes. If they are compacted before they are sent, etcd cancels the watch and says so.
+     * Requests the next response only after the previous one is consumed, which bounds memory use. etcd buffers the
+     * pending changes, and cancels the watch if they are compacted first.
      */
     private final class BlockingWatch implements WatchStream {
 
@@ -263,7 +259,7 @@ final class EtcdWatch {
             return readChanges(() -> call.read(deadline.remaining().toNanos(), TimeUnit.NANOSECONDS));
         }
 
-        /** Skips responses without changes, which etcd sends from time to time. */
+        /** Skips progress notifications. */
         private WatchBatch readChanges(BlockingRead<WatchBatch> read) throws EtcdException {
             WatchBatch batch = readBatch(read);
             while (!batch.hasChanges()) {
@@ -274,7 +270,7 @@ final class EtcdWatch {
 
         @Override
         public void close() {
-            call.cancel("nobody watches any more", null);
+            call.cancel("watch closed", null);
         }
     }
 }

@@ -16,23 +16,22 @@ import java.util.Optional;
 import java.util.concurrent.Executor;
 import java.util.concurrent.TimeUnit;
 
-/** Connections over gRPC, one for each endpoint, on an event loop and an executor that the caller owns and closes. */
+/** The gRPC implementation of {@link EtcdConnections}. The caller owns the event loops and the executor. */
 public final class GrpcConnections implements EtcdConnections {
 
-    /** Shorter than gRPC's 20 s, so that a host that comes back is soon tried again. */
+    /** Shorter than gRPC's default of 20 s, so that a recovered host is retried sooner. */
     private static final int CONNECT_TIMEOUT_MILLIS = 3_000;
 
     /**
-     * After this time without data a connection with a call on it is probed. etcd closes connections that are probed
-     * more often than every 5 s, or without a call on them ({@code --grpc-keepalive-min-time}); gRPC allows no less
-     * than 10 s.
+     * The idle time before a keepalive ping on a connection with an active call. This is gRPC's minimum. etcd closes
+     * connections that ping more often than every 5 s or without an active call ({@code --grpc-keepalive-min-time}).
      */
     private static final long KEEPALIVE_TIME_SECONDS = 10;
 
-    /** gRPC also sets the socket's TCP_USER_TIMEOUT to this. */
+    /** gRPC also uses this value for TCP_USER_TIMEOUT. */
     private static final long KEEPALIVE_TIMEOUT_SECONDS = 5;
 
-    /** Fixed, because gRPC would let it grow to 8 MiB during a snapshot, and this process has little memory. */
+    /** Fixed to save memory: gRPC would grow the window to 8 MiB during a snapshot. */
     private static final int FLOW_CONTROL_WINDOW_BYTES = 1 << 20;
 
     private static final long CLOSE_TIMEOUT_SECONDS = 2;
@@ -48,13 +47,11 @@ public final class GrpcConnections implements EtcdConnections {
     private boolean closed;
 
     /**
-     * Opens nothing yet.
+     * Creates the cache without opening any connection.
      *
-     * @param eventLoops run sockets and timers
-     * @param socketType the kind of socket that fits the event loops
-     * @param executor resolves host names and calls the listeners of watches
-     * @param tls for {@code https} endpoints
-     * @param credentials who the agent is where etcd requires a user
+     * @param socketType the channel type that matches {@code eventLoops}
+     * @param executor runs DNS lookups and watch listeners
+     * @param tls the TLS configuration for {@code https} endpoints
      */
     public GrpcConnections(
             EventLoopGroup eventLoops,
@@ -82,7 +79,7 @@ public final class GrpcConnections implements EtcdConnections {
     @Override
     public void checkNewConnection(URI endpoint, Duration timeout) throws EtcdException {
         EtcdChannel channel = new EtcdChannel(() -> createChannel(endpoint), () -> 0L);
-        // A login would make etcd hash a password, and a refusal proves the connection just as well.
+        // Skip the login, which makes etcd hash a password. A permission error also proves connectivity.
         Credentials anonymous = new Credentials(Optional.empty(), Optional.empty(), credentials.prefix());
         try {
             new GrpcEtcdConnection(endpoint, channel, anonymous).status(timeout);
@@ -106,13 +103,13 @@ public final class GrpcConnections implements EtcdConnections {
     }
 
     /**
-     * Makes a channel, which connects when a call needs it.
+     * Creates an unconnected channel.
      *
-     * @throws IllegalArgumentException if this agent cannot connect to the endpoint; the message says why
+     * @throws IllegalArgumentException if the endpoint is unsupported
      */
     private ManagedChannel createChannel(URI endpoint) {
         if (UrlHost.port(endpoint) < 0) {
-            throw new IllegalArgumentException("it is not of the form https://host:port");
+            throw new IllegalArgumentException("invalid endpoint: expected https://host:port");
         }
         return switch (String.valueOf(endpoint.getScheme())) {
             case "http" -> builder(endpoint).usePlaintext().build();
@@ -122,7 +119,7 @@ public final class GrpcConnections implements EtcdConnections {
                                         () -> new IllegalArgumentException("no certificate authority is configured"))
                                 .context())
                         .build();
-            default -> throw new IllegalArgumentException("it is neither http nor https");
+            default -> throw new IllegalArgumentException("unsupported URL scheme: expected http or https");
         };
     }
 
@@ -138,14 +135,13 @@ public final class GrpcConnections implements EtcdConnections {
                 .keepAliveTimeout(KEEPALIVE_TIMEOUT_SECONDS, TimeUnit.SECONDS)
                 .disableRetry()
                 .disableServiceConfigLookUp()
-                // Ignores any proxy in the environment of this machine.
+                // Bypass any proxy configured in the environment.
                 .proxyDetector(target -> null);
     }
 
     /**
-     * Sets the address, and the host name that TLS verifies the certificate against. gRPC rejects host names that
-     * {@link URI} cannot parse. Such a name is resolved here, anew for each channel, and set separately from the
-     * address.
+     * Sets the address and the authority for TLS verification. gRPC rejects host names that {@link URI} cannot parse,
+     * so those are resolved here, once per channel, and passed as the authority.
      */
     private static NettyChannelBuilder builderForAddress(URI endpoint) {
         String host = UrlHost.of(endpoint);
@@ -156,13 +152,13 @@ public final class GrpcConnections implements EtcdConnections {
         try {
             address = InetAddress.getByName(host).getHostAddress();
         } catch (UnknownHostException e) {
-            // Calls then fail as they do for any other unknown host: this name never resolves (RFC 6761).
+            // This name never resolves (RFC 6761), so calls fail as they do for any unknown host.
             address = "unknown.invalid";
         }
         return NettyChannelBuilder.forAddress(address, UrlHost.port(endpoint)).overrideAuthority(host);
     }
 
-    /** Ends all calls and watches, and closes the sockets. */
+    /** Cancels all calls and watches, and closes the sockets. */
     @Override
     public void close() {
         List<ManagedChannel> channels;

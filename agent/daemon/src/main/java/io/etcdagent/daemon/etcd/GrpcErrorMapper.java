@@ -23,27 +23,25 @@ import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Turns gRPC's status of a failed call into an {@link EtcdException}, in words for operators.
+ * Translates gRPC errors into {@link EtcdException}s with messages of the form "cause (endpoint)".
  *
- * <p>{@link Kind#REFUSED} promises that the call was not carried out. So only errors that come from etcd itself may
- * become one. They begin with {@code etcdserver:} (api/v3rpc/rpctypes/error.go). After any other error the outcome is
+ * <p>{@link Kind#REFUSED} guarantees that the call was not applied, so it is reserved for errors returned by etcd
+ * itself, which start with {@code etcdserver:} (api/v3rpc/rpctypes/error.go). Any other error leaves the outcome
  * unknown.
- *
- * @param credentials who the agent is to this member
  */
 record GrpcErrorMapper(URI endpoint, Credentials credentials) {
 
     private static final String ETCD_ERROR_PREFIX = "etcdserver: ";
 
-    /** How etcd 3.4 refuses a stream (auth/store.go). */
+    /** The error with which etcd 3.4 denies a stream (auth/store.go). */
     private static final String ETCD_34_STREAM_DENIED = "auth: permission denied";
 
-    /** What gRPC says about a response that exceeds the limit (MessageDeframer). */
+    /** gRPC's error for an oversized response (MessageDeframer). */
     private static final String MESSAGE_TOO_LARGE = "gRPC message exceeds maximum size";
 
     private static final String TLS_ALERT = "received fatal alert: ";
+    private static final int MAX_CAUSES = 20;
 
-    /** Whether the call failed because the response exceeded the limit. */
     static boolean isResponseTooLarge(@Nullable Throwable failure) {
         return failure != null
                 && String.valueOf(Status.fromThrowable(failure).getDescription())
@@ -51,64 +49,70 @@ record GrpcErrorMapper(URI endpoint, Credentials credentials) {
     }
 
     /**
-     * Describes a call that failed.
+     * Translates the error of a failed call.
      *
-     * @param action what the call was to do, for operators: "list members"
-     * @param timeout its deadline; empty for a stream, which has none
+     * @param action the name of the call as a noun phrase, such as "status request"
+     * @param timeout the timeout of the call, or empty for a stream
      */
     EtcdException map(String action, RequiredPermission permission, Optional<Duration> timeout, Throwable failure) {
         Status status = Status.fromThrowable(failure);
         String errorText = Objects.requireNonNullElse(status.getDescription(), "");
         boolean isEtcdError = errorText.startsWith(ETCD_ERROR_PREFIX);
         if (permission == RequiredPermission.USER_DATA && isResponseTooLarge(failure)) {
-            return exception(
-                    Kind.REFUSED,
-                    "\"" + action + "\" was given up: an answer is longer than the agent accepts (" + errorText + ")",
-                    failure);
+            return exception(Kind.REFUSED, action + " failed: response too large: " + errorText, failure);
         }
         Kind kind = isEtcdError
                 ? classifyEtcdError(status.getCode(), errorText)
                 : classifyTransportError(status.getCode(), errorText);
-        String detail = switch (kind) {
-            case TIMEOUT ->
-                "no answer to \"" + action + "\""
-                        + timeout.map(time -> " within " + formatDuration(time)).orElse("")
-                        + (isEtcdError ? " (" + errorText + ")" : "");
-            case UNREACHABLE ->
-                "\"" + action + "\" failed: " + (isEtcdError ? errorText : describeTransportError(status));
-            case PERMISSION_DENIED ->
-                "\"" + action + "\" was refused: " + errorText + ". " + credentials.remedy(permission, errorText);
-            case NOT_FOUND, COMPACTED, NO_SPACE, REFUSED ->
-                "\"" + action + "\" was refused: " + (errorText.isEmpty() ? status.getCode() : errorText);
+        String refusal = action + " was refused: " + (errorText.isEmpty() ? status.getCode() : errorText);
+        return switch (kind) {
+            case TIMEOUT -> {
+                String duration =
+                        timeout.map(time -> " after " + formatDuration(time)).orElse("");
+                yield exception(
+                        kind,
+                        isEtcdError ? action + " failed: " + errorText : action + " timed out" + duration,
+                        failure);
+            }
+            case UNREACHABLE -> exception(kind, isEtcdError ? errorText : describeTransportError(status), failure);
+            case PERMISSION_DENIED -> permissionDenied(refusal, credentials.remedy(permission, errorText), failure);
+            case NOT_FOUND, COMPACTED, NO_SPACE, REFUSED -> exception(kind, refusal, failure);
         };
-        return exception(kind, detail, failure);
     }
 
-    /** Describes a watch that etcd cancelled, from the fields of its last {@code WatchResponse}. */
+    /** Translates the final {@code WatchResponse} of a watch that etcd canceled. */
     EtcdException mapWatchCanceled(String action, RequiredPermission permission, long compactRevision, String reason) {
         String cause = compactRevision > 0 ? "compacted up to revision " + compactRevision : reason;
-        String detail = "\"" + action + "\" was given up by etcd: " + (cause.isEmpty() ? "no reason given" : cause);
+        String detail = action + " was canceled by etcd" + (cause.isEmpty() ? "" : ": " + cause);
         boolean denied = Stream.of("permission denied", "user name is empty", "invalid auth token", "auth store is old")
                 .anyMatch(reason::contains);
         return denied
-                ? exception(Kind.PERMISSION_DENIED, detail + ". " + credentials.remedy(permission, reason), null)
+                ? permissionDenied(detail, credentials.remedy(permission, reason), null)
                 : exception(Kind.COMPACTED, detail, null).withOldestRevision(compactRevision);
     }
 
     EtcdException exception(Kind kind, String detail, @Nullable Throwable cause) {
-        return new EtcdException(kind, endpoint + ": " + detail, cause);
+        return new EtcdException(kind, withEndpoint(detail), cause);
+    }
+
+    /** The remedy comes last, because it ends in a command. */
+    private EtcdException permissionDenied(String detail, String remedy, @Nullable Throwable cause) {
+        return new EtcdException(Kind.PERMISSION_DENIED, withEndpoint(detail) + ". " + remedy, cause);
+    }
+
+    private String withEndpoint(String detail) {
+        return detail + " (" + endpoint + ")";
     }
 
     private static Kind classifyEtcdError(Status.Code code, String errorText) {
-        // After these errors the call may still have been carried out.
+        // The call may have been applied despite these errors.
         if (errorText.contains("request timed out")) {
             return Kind.TIMEOUT;
         }
         if (errorText.contains("server stopped") || errorText.contains("leader changed")) {
             return Kind.UNREACHABLE;
         }
-        // etcd reports a missing user, a wrong password, or a token from before a change of the users as an invalid
-        // argument.
+        // etcd uses INVALID_ARGUMENT for a missing user, a wrong password and an outdated token.
         if (errorText.contains("user name is empty")
                 || errorText.contains("authentication failed")
                 || errorText.contains("revision of auth store is old")) {
@@ -132,7 +136,7 @@ record GrpcErrorMapper(URI endpoint, Credentials credentials) {
         }
         return switch (code) {
             case DEADLINE_EXCEEDED -> Kind.TIMEOUT;
-            // The server does not know the method: it is an old etcd, or no etcd at all.
+            // The server is an old etcd version, or not etcd at all.
             case UNIMPLEMENTED -> Kind.REFUSED;
             default -> Kind.UNREACHABLE;
         };
@@ -142,13 +146,12 @@ record GrpcErrorMapper(URI endpoint, Credentials credentials) {
         return time.toMillis() % 1000 == 0 ? time.toSeconds() + " s" : time.toMillis() + " ms";
     }
 
-    /**
-     * Why there is no answer. gRPC, Netty and the JDK wrap exceptions into each other; the innermost one that is known
-     * here counts.
-     */
+    /** Describes the innermost recognized cause. gRPC, Netty and the JDK each add a layer of wrapping. */
     private String describeTransportError(Status status) {
         List<Throwable> causes = new ArrayList<>();
-        for (Throwable cause = status.getCause(); cause != null && causes.size() < 20; cause = cause.getCause()) {
+        for (Throwable cause = status.getCause();
+                cause != null && causes.size() < MAX_CAUSES;
+                cause = cause.getCause()) {
             causes.add(cause);
         }
         String errorText = Stream.concat(
@@ -166,52 +169,49 @@ record GrpcErrorMapper(URI endpoint, Credentials credentials) {
     private static Optional<String> describeCause(Throwable cause) {
         String message = String.valueOf(cause.getMessage());
         if (cause instanceof CertificateExpiredException) {
-            return Optional.of("its TLS certificate has expired (" + message + ")");
+            return Optional.of("server certificate has expired: " + message);
         }
         if (cause instanceof CertificateNotYetValidException) {
-            return Optional.of("its TLS certificate is not valid yet (" + message + ")");
+            return Optional.of("server certificate is not yet valid: " + message);
         }
         if (cause instanceof CertPathBuilderException || cause instanceof CertPathValidatorException) {
-            return Optional.of("its TLS certificate is not signed by an authority in the CA file");
+            return Optional.of("server certificate is not signed by a CA in the CA file");
         }
         if (cause instanceof NotSslRecordException) {
-            return Optional.of("it does not speak TLS; should the URL begin with http://?");
+            return Optional.of("server does not use TLS; try an http:// URL");
         }
         if (cause instanceof UnknownHostException) {
-            return Optional.of("its host name does not resolve");
+            return Optional.of("cannot resolve host name");
         }
         if (cause instanceof ConnectTimeoutException) {
-            return Optional.of("it does not accept connections: no answer");
+            return Optional.of("connection timed out");
         }
-        // Errors of native sockets and TLS alerts differ only in their messages.
+        // Native socket errors and TLS alerts can only be told apart by their messages.
         String lower = message.toLowerCase(Locale.ROOT);
         int alert = lower.indexOf(TLS_ALERT);
         if (alert >= 0) {
-            return Optional.of("it refused our TLS client certificate or TLS version (alert "
-                    + lower.substring(alert + TLS_ALERT.length()) + ")");
+            return Optional.of("server rejected the client certificate or TLS version: alert "
+                    + lower.substring(alert + TLS_ALERT.length()));
         }
         if (lower.contains("no subject alternative") || lower.contains("no name matching")) {
-            return Optional.of("its TLS certificate is for another name (" + message + ")");
+            return Optional.of("server certificate does not match the host name: " + message);
         }
         if (lower.contains("connection refused")) {
-            return Optional.of("connection refused; nothing listens there");
+            return Optional.of("connection refused");
         }
         return lower.contains("no route to host") || lower.contains("network is unreachable")
-                ? Optional.of("no route to it")
+                ? Optional.of("no route to host")
                 : Optional.empty();
     }
 
-    /**
-     * Describes a failure without a known cause. A member just closes the connection if it is addressed with http
-     * instead of https, or the reverse.
-     */
+    /** Describes an error without a recognized cause. On an http/https mismatch, etcd simply closes the connection. */
     private String describeUnrecognized(Status status, String errorText) {
         String lower = errorText.toLowerCase(Locale.ROOT);
         boolean closedByPeer = Stream.of(
                         "connection reset", "broken pipe", "network closed", "connection closed", "channel shutdown")
                 .anyMatch(lower::contains);
         if (closedByPeer) {
-            return "it closed the connection: it stopped, or it does not speak " + endpoint.getScheme();
+            return "connection closed: etcd stopped or does not serve " + endpoint.getScheme();
         }
         return errorText.isEmpty() ? status.getCode().name() : errorText;
     }

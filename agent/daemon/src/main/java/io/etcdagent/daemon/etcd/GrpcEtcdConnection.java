@@ -67,19 +67,18 @@ import java.util.Locale;
 import java.util.Optional;
 import java.util.concurrent.CancellationException;
 import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
 
-/** One member's endpoint over gRPC, through the stubs that jetcd generates from etcd's protocol. */
+/** The gRPC implementation of {@link EtcdConnection}, based on jetcd's generated stubs. */
 final class GrpcEtcdConnection implements EtcdConnection {
 
-    /** The limit for responses about leases, because of the agent's small memory. */
+    /** Limits lease responses to fit the agent's small heap. */
     private static final int MAX_LEASE_RESPONSE_BYTES = 2 << 20;
 
-    /** The key that {@code etcdctl endpoint health} reads; it need not exist. */
+    /** The key that {@code etcdctl endpoint health} reads. It does not have to exist. */
     private static final String HEALTH_KEY = "health";
 
-    /**
-     * {@code LeaseLeases}, which etcd has since 3.3 and jetcd's copy of the protocol lacks. Its request has no fields.
-     */
+    /** {@code LeaseLeases}, added in etcd 3.3 but missing from jetcd's rpc.proto. The request is empty. */
     private static final MethodDescriptor<Empty, List<LeaseId>> LEASES_METHOD =
             MethodDescriptor.<Empty, List<LeaseId>>newBuilder()
                     .setType(MethodDescriptor.MethodType.UNARY)
@@ -96,15 +95,14 @@ final class GrpcEtcdConnection implements EtcdConnection {
     private final RpcInvoker rpc;
     private final String keyPrefix;
 
-    private volatile Optional<CachedCluster> cachedCluster = Optional.empty();
+    private volatile @Nullable CachedCluster cachedCluster;
 
     /**
-     * The cluster that a status reported, and the channel in use just before that call. As long as the channel is still
-     * the current one, the answer came over it.
+     * The cluster ID from a status response, and the channel that was current before the call. If that channel is still
+     * current, the response arrived on it.
      */
     private record CachedCluster(ManagedChannel channel, ClusterId cluster) {}
 
-    /** @param credentials who the agent is to this member */
     GrpcEtcdConnection(URI endpoint, EtcdChannel channel, Credentials credentials) {
         this.endpoint = endpoint;
         this.channel = channel;
@@ -124,32 +122,40 @@ final class GrpcEtcdConnection implements EtcdConnection {
     @Override
     public MemberList members(Duration timeout) throws EtcdException {
         MemberListRequest request = MemberListRequest.getDefaultInstance();
-        MemberListResponse response = rpc.call(ClusterGrpc.getMemberListMethod(), request, "list members", timeout);
+        MemberListResponse response =
+                rpc.call(ClusterGrpc.getMemberListMethod(), request, "member list request", timeout);
         return MemberList.of(response.getHeader(), response.getMembersList());
     }
 
     @Override
     public MemberStatus status(Duration timeout) throws EtcdException {
         Optional<ManagedChannel> channelBeforeCall = channel.current();
-        MemberStatus status = MemberStatus.of(
-                rpc.call(MaintenanceGrpc.getStatusMethod(), StatusRequest.getDefaultInstance(), "status", timeout));
-        cachedCluster = channelBeforeCall.map(rpcChannel -> new CachedCluster(rpcChannel, status.clusterId()));
+        MemberStatus status = MemberStatus.of(rpc.call(
+                MaintenanceGrpc.getStatusMethod(), StatusRequest.getDefaultInstance(), "status request", timeout));
+        cachedCluster = channelBeforeCall
+                .map(rpcChannel -> new CachedCluster(rpcChannel, status.clusterId()))
+                .orElse(null);
         return status;
     }
 
     @Override
     public Optional<ClusterId> cachedClusterId() {
-        return cachedCluster
-                .filter(cached -> channel.current().equals(Optional.of(cached.channel())))
-                .map(CachedCluster::cluster);
+        CachedCluster cached = cachedCluster;
+        if (cached == null || !cached.channel().equals(channel.current().orElse(null))) {
+            return Optional.empty();
+        }
+        return Optional.of(cached.cluster());
     }
 
-    /** {@inheritDoc} Sorted, because etcd lists them in a different order each time, which would look like a change. */
+    /** Returns the alarms sorted, because etcd's order varies between calls and would look like a change. */
     @Override
     public List<Alarm> alarms(Duration timeout) throws EtcdException {
         AlarmRequest request =
                 AlarmRequest.newBuilder().setAction(AlarmAction.GET).build();
-        return rpc.call(MaintenanceGrpc.getAlarmMethod(), request, "list alarms", timeout).getAlarmsList().stream()
+        return rpc
+                .call(MaintenanceGrpc.getAlarmMethod(), request, "alarm list request", timeout)
+                .getAlarmsList()
+                .stream()
                 .map(Alarm::of)
                 .sorted(Comparator.comparing(Alarm::member).thenComparing(Alarm::kind))
                 .toList();
@@ -163,7 +169,7 @@ final class GrpcEtcdConnection implements EtcdConnection {
                 .setAlarmValue(alarm.number())
                 .build();
         String action =
-                "disarm the alarm " + alarm.kind() + " of " + alarm.member().hex();
+                "disarming alarm " + alarm.kind() + " of " + alarm.member().hex();
         rpc.call(MaintenanceGrpc.getAlarmMethod(), request, action, timeout);
     }
 
@@ -174,7 +180,7 @@ final class GrpcEtcdConnection implements EtcdConnection {
                 .addAllPeerURLs(urls)
                 .setIsLearner(learner)
                 .build();
-        String action = "add a member at " + String.join(",", urls);
+        String action = "adding a member at " + String.join(",", urls);
         return Member.of(rpc.call(ClusterGrpc.getMemberAddMethod(), request, action, timeout)
                 .getMember());
     }
@@ -184,7 +190,7 @@ final class GrpcEtcdConnection implements EtcdConnection {
         MemberRemoveRequest request =
                 MemberRemoveRequest.newBuilder().setID(member.value()).build();
         MemberRemoveResponse response =
-                rpc.call(ClusterGrpc.getMemberRemoveMethod(), request, "remove member " + member.hex(), timeout);
+                rpc.call(ClusterGrpc.getMemberRemoveMethod(), request, "removing member " + member.hex(), timeout);
         return MemberList.of(response.getHeader(), response.getMembersList());
     }
 
@@ -193,7 +199,7 @@ final class GrpcEtcdConnection implements EtcdConnection {
         MemberPromoteRequest request =
                 MemberPromoteRequest.newBuilder().setID(learner.value()).build();
         MemberPromoteResponse response =
-                rpc.call(ClusterGrpc.getMemberPromoteMethod(), request, "promote learner " + learner.hex(), timeout);
+                rpc.call(ClusterGrpc.getMemberPromoteMethod(), request, "promoting learner " + learner.hex(), timeout);
         return MemberList.of(response.getHeader(), response.getMembersList());
     }
 
@@ -201,13 +207,13 @@ final class GrpcEtcdConnection implements EtcdConnection {
     public void moveLeader(MemberId transferee, Duration timeout) throws EtcdException {
         MoveLeaderRequest request =
                 MoveLeaderRequest.newBuilder().setTargetID(transferee.value()).build();
-        rpc.call(MaintenanceGrpc.getMoveLeaderMethod(), request, "move leadership to " + transferee.hex(), timeout);
+        rpc.call(MaintenanceGrpc.getMoveLeaderMethod(), request, "leadership transfer to " + transferee.hex(), timeout);
     }
 
     @Override
     public void defragment(Duration timeout) throws EtcdException {
         DefragmentRequest request = DefragmentRequest.getDefaultInstance();
-        rpc.call(MaintenanceGrpc.getDefragmentMethod(), request, "defragment", timeout);
+        rpc.call(MaintenanceGrpc.getDefragmentMethod(), request, "defragmentation", timeout);
     }
 
     @Override
@@ -225,7 +231,7 @@ final class GrpcEtcdConnection implements EtcdConnection {
     @Override
     public void linearizableRead(Duration timeout) throws EtcdException {
         try {
-            rpc.call(KVGrpc.getRangeMethod(), singleKeyRequest(HEALTH_KEY), "read through the quorum", timeout);
+            rpc.call(KVGrpc.getRangeMethod(), singleKeyRequest(HEALTH_KEY), "linearizable read", timeout);
         } catch (EtcdException e) {
             // etcd checks permissions only after a quorum has confirmed the read.
             if (e.kind() != Kind.PERMISSION_DENIED) {
@@ -236,8 +242,8 @@ final class GrpcEtcdConnection implements EtcdConnection {
 
     @Override
     public long revision(Duration timeout) throws EtcdException {
-        // The agent's own role may read this key.
-        return rpc.call(KVGrpc.getRangeMethod(), singleKeyRequest(keyPrefix + "/"), "ask for the revision", timeout)
+        // Read a key that the agent's role has access to.
+        return rpc.call(KVGrpc.getRangeMethod(), singleKeyRequest(keyPrefix + "/"), "revision request", timeout)
                 .getHeader()
                 .getRevision();
     }
@@ -247,7 +253,7 @@ final class GrpcEtcdConnection implements EtcdConnection {
         HashKVRequest request = HashKVRequest.newBuilder().setRevision(revision).build();
         return KvHash.of(
                 revision,
-                rpc.call(MaintenanceGrpc.getHashKVMethod(), request, "hash the keys up to " + revision, timeout));
+                rpc.call(MaintenanceGrpc.getHashKVMethod(), request, "hash request for revision " + revision, timeout));
     }
 
     @Override
@@ -256,12 +262,13 @@ final class GrpcEtcdConnection implements EtcdConnection {
                 .setRevision(revision)
                 .setPhysical(true)
                 .build();
-        rpc.call(KVGrpc.getCompactMethod(), request, "compact up to revision " + revision, timeout);
+        rpc.call(KVGrpc.getCompactMethod(), request, "compaction to revision " + revision, timeout);
     }
 
     @Override
     public Optional<KeyValue> get(String key, Duration timeout) throws EtcdException {
-        return keyValues(singleKeyRequest(key), "get " + key, timeout).stream().findFirst();
+        return keyValues(singleKeyRequest(key), "read of " + key, timeout).stream()
+                .findFirst();
     }
 
     @Override
@@ -273,7 +280,7 @@ final class GrpcEtcdConnection implements EtcdConnection {
                 .setSortTarget(SortTarget.CREATE)
                 .setSortOrder(SortOrder.ASCEND)
                 .build();
-        return keyValues(request, "list keys under " + prefix, timeout);
+        return keyValues(request, "read of prefix " + prefix, timeout);
     }
 
     private List<KeyValue> keyValues(RangeRequest request, String action, Duration timeout) throws EtcdException {
@@ -288,8 +295,7 @@ final class GrpcEtcdConnection implements EtcdConnection {
 
     @Override
     public Transaction.Outcome commit(Transaction transaction, Duration timeout) throws EtcdException {
-        TxnResponse response =
-                rpc.call(KVGrpc.getTxnMethod(), transaction.toRequest(), "commit a transaction", timeout);
+        TxnResponse response = rpc.call(KVGrpc.getTxnMethod(), transaction.toRequest(), "transaction", timeout);
         return new Transaction.Outcome(
                 response.getSucceeded(), response.getHeader().getRevision());
     }
@@ -306,11 +312,11 @@ final class GrpcEtcdConnection implements EtcdConnection {
                 .setKeysOnly(page.keysOnly())
                 .build();
         CancellableContext context = Context.ROOT.withCancellation();
-        canceller.accept(() -> context.cancel(new CancellationException("nobody wants the keys any more")));
+        canceller.accept(() -> context.cancel(new CancellationException("canceled by the caller")));
         Context previousContext = context.attach();
         try {
             return Optional.of(
-                    rpc.call(PAGE_METHOD, request, "read keys", RequiredPermission.USER_DATA, timeout, maxBytes));
+                    rpc.call(PAGE_METHOD, request, "range request", RequiredPermission.USER_DATA, timeout, maxBytes));
         } catch (EtcdException e) {
             if (GrpcErrorMapper.isResponseTooLarge(e.getCause())) {
                 return Optional.empty();
@@ -336,7 +342,7 @@ final class GrpcEtcdConnection implements EtcdConnection {
         LeaseGrantRequest request = LeaseGrantRequest.newBuilder()
                 .setTTL(Math.max(1, timeToLive.plusSeconds(1).minusNanos(1).toSeconds()))
                 .build();
-        return new LeaseId(rpc.call(LeaseGrpc.getLeaseGrantMethod(), request, "grant a lease", timeout)
+        return new LeaseId(rpc.call(LeaseGrpc.getLeaseGrantMethod(), request, "lease grant", timeout)
                 .getID());
     }
 
@@ -344,17 +350,17 @@ final class GrpcEtcdConnection implements EtcdConnection {
     public Duration keepAlive(LeaseId lease, Duration timeout) throws EtcdException {
         LeaseKeepAliveRequest request =
                 LeaseKeepAliveRequest.newBuilder().setID(lease.value()).build();
-        String action = "renew lease " + lease.hex();
+        String action = "renewal of lease " + lease.hex();
         return rpc.invoke(action, RequiredPermission.AGENT_KEYS, timeout, (rpcChannel, options) -> {
-            // etcd answers the requests of this stream one by one, and ends the stream once we have ended our side. So
-            // one request followed by the end gives one response and the end.
+            // LeaseKeepAlive is a bidirectional stream, but etcd closes it after the client half-closes, so one request
+            // yields exactly one response.
             Iterator<LeaseKeepAliveResponse> responses = ClientCalls.blockingServerStreamingCall(
                     rpcChannel, LeaseGrpc.getLeaseKeepAliveMethod(), options, request);
             if (!responses.hasNext()) {
-                throw rpc.errors().exception(Kind.UNREACHABLE, "\"" + action + "\" ended without an answer", null);
+                throw rpc.errors().exception(Kind.UNREACHABLE, action + " ended without a response", null);
             }
             long seconds = responses.next().getTTL();
-            responses.forEachRemaining(unexpected -> {});
+            responses.forEachRemaining(ignored -> {});
             if (seconds <= 0) {
                 throw expired(lease);
             }
@@ -371,7 +377,7 @@ final class GrpcEtcdConnection implements EtcdConnection {
         LeaseRevokeRequest request =
                 LeaseRevokeRequest.newBuilder().setID(lease.value()).build();
         try {
-            rpc.call(LeaseGrpc.getLeaseRevokeMethod(), request, "revoke lease " + lease.hex(), timeout);
+            rpc.call(LeaseGrpc.getLeaseRevokeMethod(), request, "revocation of lease " + lease.hex(), timeout);
         } catch (EtcdException e) {
             if (e.kind() != Kind.NOT_FOUND) {
                 throw e;
@@ -384,13 +390,13 @@ final class GrpcEtcdConnection implements EtcdConnection {
         return rpc.call(
                 LEASES_METHOD,
                 Empty.getDefaultInstance(),
-                "list leases",
+                "lease list request",
                 RequiredPermission.USER_DATA,
                 timeout,
                 MAX_LEASE_RESPONSE_BYTES);
     }
 
-    /** Parses a {@code LeaseLeasesResponse}: its field 2 is a lease, whose field 1 is the id. */
+    /** Parses a {@code LeaseLeasesResponse}. Field 2 is a repeated lease status, whose field 1 is the ID. */
     private static List<LeaseId> parseLeaseIds(byte[] response) throws IOException {
         List<LeaseId> ids = new ArrayList<>();
         CodedInputStream fields = CodedInputStream.newInstance(response);
@@ -430,7 +436,7 @@ final class GrpcEtcdConnection implements EtcdConnection {
                 .setID(lease.value())
                 .setKeys(withKeys)
                 .build();
-        String action = "ask for lease " + lease.hex();
+        String action = "TTL request for lease " + lease.hex();
         LeaseTimeToLiveResponse response = rpc.call(
                 LeaseGrpc.getLeaseTimeToLiveMethod(),
                 request,
@@ -454,12 +460,12 @@ final class GrpcEtcdConnection implements EtcdConnection {
         Deadline deadline = Deadline.after(timeout, System::nanoTime);
         AuthUserListRequest listRequest = AuthUserListRequest.getDefaultInstance();
         List<UserView> users = new ArrayList<>();
-        for (String name : rpc.call(AuthGrpc.getUserListMethod(), listRequest, "list users", timeout)
+        for (String name : rpc.call(AuthGrpc.getUserListMethod(), listRequest, "user list request", timeout)
                 .getUsersList()) {
             AuthUserGetRequest getRequest =
                     AuthUserGetRequest.newBuilder().setName(name).build();
             AuthUserGetResponse user =
-                    rpc.call(AuthGrpc.getUserGetMethod(), getRequest, "show user " + name, deadline.remaining());
+                    rpc.call(AuthGrpc.getUserGetMethod(), getRequest, "lookup of user " + name, deadline.remaining());
             users.add(new UserView(name, List.copyOf(user.getRolesList())));
         }
         return new UsersView(users);
@@ -470,12 +476,12 @@ final class GrpcEtcdConnection implements EtcdConnection {
         Deadline deadline = Deadline.after(timeout, System::nanoTime);
         AuthRoleListRequest listRequest = AuthRoleListRequest.getDefaultInstance();
         List<RoleView> roles = new ArrayList<>();
-        for (String name : rpc.call(AuthGrpc.getRoleListMethod(), listRequest, "list roles", timeout)
+        for (String name : rpc.call(AuthGrpc.getRoleListMethod(), listRequest, "role list request", timeout)
                 .getRolesList()) {
             AuthRoleGetRequest getRequest =
                     AuthRoleGetRequest.newBuilder().setRole(name).build();
             AuthRoleGetResponse role =
-                    rpc.call(AuthGrpc.getRoleGetMethod(), getRequest, "show role " + name, deadline.remaining());
+                    rpc.call(AuthGrpc.getRoleGetMethod(), getRequest, "lookup of role " + name, deadline.remaining());
             roles.add(new RoleView(
                     name,
                     role.getPermList().stream().map(GrpcEtcdConnection::toView).toList()));

@@ -4,15 +4,14 @@ import com.google.protobuf.ByteString;
 import io.etcd.jetcd.api.KeyValue;
 
 /**
- * A key as etcd sent it.
+ * A binary key-value pair from a range or watch response.
  *
- * @param value still part of the received response and not a copy, because it may be long; empty if it was not
- *     requested
- * @param createRevision 0 for a deleted key, as are version and lease
- * @param version how often the key was written since it was created
- * @param lease the lease that the key belongs to, 0 for none
+ * @param value a view of the response buffer, to avoid copying large values; empty in a keys-only response
+ * @param createRevision 0 for a deleted key, as are {@code version} and {@code lease}
+ * @param version the number of writes since the key was created
+ * @param lease the ID of the attached lease, or 0
  */
-@SuppressWarnings("ArrayRecordComponent") // never compared, and nobody else has the arrays
+@SuppressWarnings("ArrayRecordComponent") // never compared, and the array is not shared
 public record KeyEntry(byte[] key, ByteString value, long createRevision, long modRevision, long version, long lease) {
 
     static KeyEntry of(KeyValue key) {

@@ -5,34 +5,33 @@ import io.etcd.jetcd.api.RangeResponse;
 import io.etcd.jetcd.options.OptionsUtil;
 import java.io.IOException;
 
-/** One page of keys. */
+/** One page of a range response, sorted by key. */
 public final class KeyPage {
 
     private final RangeResponse response;
     private final int length;
 
-    /** @param bytes a serialized {@code RangeResponse}; nobody may change the array afterwards */
+    /** Parses a serialized {@code RangeResponse} and takes ownership of the array. */
     KeyPage(byte[] bytes) throws IOException {
         response = RangeResponse.parseFrom(RawMarshaller.zeroCopyInput(bytes));
         length = bytes.length;
     }
 
-    /** The end of the range of all keys with a prefix; for an empty prefix, the key that means no end. */
+    /** Returns the exclusive range end for a prefix. An empty prefix yields the marker for an unbounded range. */
     public static byte[] prefixEnd(byte[] prefix) {
         return OptionsUtil.prefixEndOf(ByteSequence.from(prefix)).getBytes();
     }
 
-    /** One key with its value, created by each call. The keys are ordered by their bytes. */
     public KeyEntry entry(int index) {
         return KeyEntry.of(response.getKvs(index));
     }
 
-    /** The first key. The page must not be empty. */
+    /** Returns the first key of a non-empty page. */
     public byte[] firstKey() {
         return response.getKvs(0).getKey().toByteArray();
     }
 
-    /** The last key. The page must not be empty. */
+    /** Returns the last key of a non-empty page. */
     public byte[] lastKey() {
         return response.getKvs(size() - 1).getKey().toByteArray();
     }
@@ -41,22 +40,22 @@ public final class KeyPage {
         return new ClusterId(response.getHeader().getClusterId());
     }
 
-    /** The member that answered. */
+    /** Returns the member that served the request. */
     public MemberId member() {
         return new MemberId(response.getHeader().getMemberId());
     }
 
-    /** The store's newest revision at that time. */
+    /** Returns the store's latest revision at the time of the request. */
     public long revision() {
         return response.getHeader().getRevision();
     }
 
-    /** The number of keys in the requested range, regardless of the limit. */
+    /** Returns the number of keys in the requested range, ignoring the limit. */
     public long count() {
         return response.getCount();
     }
 
-    /** Whether there are more keys than the limit allowed. */
+    /** Returns whether the limit truncated the result. */
     public boolean hasMore() {
         return response.getMore();
     }
@@ -65,7 +64,7 @@ public final class KeyPage {
         return response.getKvsCount();
     }
 
-    /** The size of the response in bytes. */
+    /** Returns the size of the response in bytes. */
     public int length() {
         return length;
     }

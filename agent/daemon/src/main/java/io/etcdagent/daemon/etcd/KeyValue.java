@@ -1,11 +1,9 @@
 package io.etcdagent.daemon.etcd;
 
 /**
- * One of the agent's own keys; keys and values are UTF-8 text.
+ * A key under the agent's prefix. Keys and values are UTF-8 text.
  *
- * @param createRevision revision of the write that created it
- * @param modRevision revision of its newest write
- * @param lease the lease that it belongs to, 0 for none
+ * @param lease the ID of the attached lease, or 0
  */
 public record KeyValue(String key, String value, long createRevision, long modRevision, long lease) {
 

@@ -3,19 +3,19 @@ package io.etcdagent.daemon.etcd;
 import io.etcd.jetcd.api.HashKVResponse;
 
 /**
- * A member's hash over its keys up to a revision. The hashes of two members can be compared only if both revisions here
- * are the same (server/etcdserver/corrupt.go). For the exact revision of a compaction, a member since 3.5 may return
- * the hash that it saved back then, with the previous compact revision. So compare at a later revision.
+ * The hash of a member's keys up to a revision. Hashes are comparable only if both revisions are equal
+ * (server/etcdserver/corrupt.go). For the exact revision of a compaction, etcd 3.5 and later may return a cached hash
+ * with the previous compact revision, so callers should compare at a later revision.
  *
- * @param hash an unsigned 32-bit number
- * @param compactRevision up to where the member has compacted its history; -1 for never
- * @param revision up to where the keys were hashed
+ * @param hash an unsigned 32-bit value
+ * @param compactRevision the member's compact revision, or -1 if it has never compacted
+ * @param revision the last revision included in the hash
  */
 public record KvHash(long hash, long compactRevision, long revision) {
 
     /**
-     * Converts the member's response. etcd reports the hashed revision only since 3.6. If no revision was requested, it
-     * is the newest one, which is in the header.
+     * Converts a response. Before 3.6, etcd does not report the hashed revision; if none was requested, it is the
+     * revision in the header.
      */
     static KvHash of(long requestedRevision, HashKVResponse response) {
         return new KvHash(

@@ -4,10 +4,10 @@ import java.net.URI;
 import java.util.List;
 
 /**
- * One entry of the member list.
+ * An entry of the member list.
  *
- * @param name empty until the member has started for the first time
- * @param learner whether it replicates the data but has no vote
+ * @param name empty until the member starts for the first time
+ * @param learner whether the member is non-voting
  */
 public record Member(MemberId id, String name, List<URI> peerUrls, List<URI> clientUrls, boolean learner) {
 
@@ -20,12 +20,12 @@ public record Member(MemberId id, String name, List<URI> peerUrls, List<URI> cli
                 member.getIsLearner());
     }
 
-    /** Whether the member has ever started: etcd lists it with an empty name until then. */
+    /** Returns whether the member has ever started. Until then, etcd lists it without a name. */
     public boolean isStarted() {
         return !name.isEmpty();
     }
 
-    /** Name and id, as messages to operators give them. */
+    /** Returns the name and ID for use in messages. */
     public String label() {
         return (name.isEmpty() ? "(unstarted)" : name) + " (" + id.hex() + ")";
     }

@@ -1,21 +1,21 @@
 package io.etcdagent.daemon.etcd;
 
-/**
- * A member's id: an unsigned 64-bit number that etcd prints in hexadecimal without leading zeros.
- *
- * @param value the bits; compare them as unsigned
- */
+/** A member ID: an unsigned 64-bit integer, printed in hexadecimal without leading zeros. */
 public record MemberId(long value) implements Comparable<MemberId> {
 
-    /** What etcd reports for no member, for instance as the leader if there is none. */
+    /** The ID that etcd reports for "no member", for example when there is no leader. */
     public static final MemberId NONE = new MemberId(0);
 
-    /** Parses what {@link #hex} wrote; throws {@link NumberFormatException} for anything else. */
+    /**
+     * Parses the output of {@link #hex}.
+     *
+     * @throws NumberFormatException if the text is not a hexadecimal ID
+     */
     public static MemberId parse(String hex) {
         return new MemberId(Long.parseUnsignedLong(hex, 16));
     }
 
-    /** The id as etcd prints it. */
+    /** Formats the ID as etcd does. */
     public String hex() {
         return Long.toHexString(value);
     }

@@ -4,7 +4,7 @@ import io.etcd.jetcd.api.ResponseHeader;
 import java.util.List;
 import java.util.Optional;
 
-/** The members of a cluster as one of them reported them: voters and learners, started or not. */
+/** The member list as reported by one member, including learners and unstarted members. */
 public record MemberList(ClusterId clusterId, List<Member> members) {
 
     static MemberList of(ResponseHeader header, List<io.etcd.jetcd.api.Member> members) {

@@ -5,13 +5,13 @@ import java.time.Duration;
 import java.util.List;
 
 /**
- * What a member reports about itself; etcd answers this locally, without a quorum.
+ * The status that a member reports locally, without a quorum.
  *
- * @param leader the leader that this member knows; {@link MemberId#NONE} if it knows none
- * @param raftIndex the index of the last entry that this member knows to be committed
- * @param dbSize the size of the backend file, including free pages
- * @param dbSizeInUse the part of it that is in use; a defragmentation frees the rest
- * @param errors problems that etcd reports, such as an alarm or a missing leader
+ * @param leader the current leader according to this member, or {@link MemberId#NONE}
+ * @param raftIndex the member's commit index
+ * @param dbSize the size of the database file, including free pages
+ * @param dbSizeInUse the size excluding free pages
+ * @param errors the problems that etcd reports, such as an alarm or a missing leader
  */
 public record MemberStatus(
         ClusterId clusterId,
@@ -29,8 +29,8 @@ public record MemberStatus(
     private static final long WAL_SEGMENT_BYTES = 64L << 20;
 
     /**
-     * Converts the member's response. Up to 3.3 etcd reports no applied index. Its "raft index" is then that of the
-     * last applied entry (EtcdServer.apply in server/etcdserver), not of the last committed one.
+     * Converts a response. etcd 3.3 and earlier report no applied index; their raft index is the applied index rather
+     * than the commit index (EtcdServer.apply in server/etcdserver).
      */
     static MemberStatus of(StatusResponse response) {
         return new MemberStatus(
@@ -51,7 +51,7 @@ public record MemberStatus(
         return version.matches("3\\.[0-3]\\..*");
     }
 
-    /** Whether certainly no alarm is active: since 3.4, members report active alarms among their errors. */
+    /** Returns true if the status proves that no alarm is active. Since 3.4, alarms appear in {@link #errors}. */
     public boolean isKnownAlarmFree() {
         return errors.isEmpty() && !isBefore34(version);
     }
@@ -61,17 +61,17 @@ public record MemberStatus(
     }
 
     /**
-     * How long to wait while the member reads its whole backend file, to defragment it or to hash its keys. It goes on
-     * even if nobody waits. A disk that reads less than 4 MiB a second is too slow for etcd. For 8 GiB, the largest
-     * file that etcd is made for, this is 36 minutes.
+     * Returns the timeout for calls that scan the entire database file, such as defragmentation and hashing. The member
+     * continues after a timeout. Assumes at least 4 MiB/s, below which a disk is too slow for etcd; that gives 36
+     * minutes for the recommended maximum of 8 GiB.
      */
     public Duration fullScanTimeout() {
         return Duration.ofMinutes(2).plusSeconds(dbSize / (4L << 20));
     }
 
     /**
-     * The free disk space that a defragmentation needs: a second file with the pages in use, a tenth more because bbolt
-     * grows files in steps, and the next segment of the WAL. etcd 3.3 does not report the size in use.
+     * Returns the free disk space needed for defragmentation: a copy of the pages in use, 10% for bbolt's stepwise file
+     * growth, and one WAL segment. etcd 3.3 does not report the size in use.
      */
     public long defragmentSpaceBytes() {
         long inUse = dbSizeInUse > 0 ? dbSizeInUse : dbSize;
@@ -79,8 +79,8 @@ public record MemberStatus(
     }
 
     /**
-     * Whether nothing has changed since an earlier status, and nothing is wrong: the same member, version, leader and
-     * term.
+     * Returns whether the member has a leader and no errors, and its identity, version, role, leader and term are
+     * unchanged.
      */
     public boolean isUnchangedSince(MemberStatus previous) {
         return clusterId.equals(previous.clusterId)

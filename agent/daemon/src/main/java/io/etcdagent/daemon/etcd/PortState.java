@@ -14,13 +14,13 @@ import java.time.Duration;
 public enum PortState {
     OPEN,
     REFUSED,
-    /** A timeout, no route, a host name that does not resolve, or a URL without a TCP port. */
+    /** Timeout, no route, DNS failure, or a URL without a TCP port. */
     UNKNOWN;
 
     /**
-     * Connects and disconnects without sending anything. A host name counts as refused only if all its addresses are.
+     * Connects and disconnects without sending data. Returns {@code REFUSED} only if every address of the host refuses.
      *
-     * @param timeout for everything except resolving the host name
+     * @param timeout the limit for all attempts together, excluding DNS resolution
      */
     static PortState probe(URI url, Duration timeout) {
         int port = UrlHost.port(url);
@@ -41,7 +41,7 @@ public enum PortState {
                 socket.connect(new InetSocketAddress(address, port), timeoutMillis);
                 return OPEN;
             } catch (IOException e) {
-                // The kernel's own timeout is a ConnectException too, but takes at least 3 s.
+                // A kernel connect timeout is also a ConnectException, but takes at least 3 s.
                 if (!(e instanceof ConnectException)) {
                     state = UNKNOWN;
                 }

@@ -8,25 +8,23 @@ import java.io.IOException;
 import java.io.InputStream;
 
 /**
- * Passes on a response as one array of bytes. The parser of the stubs would copy a long response, or turn it into
- * objects that take many times its size.
- *
- * @param parser parses the bytes
+ * Hands a response to a custom parser as a single byte array. The generated parsers would copy a large response or
+ * expand it into objects many times its size.
  */
 record RawMarshaller<T>(Parser<T> parser) implements MethodDescriptor.Marshaller<T> {
 
-    /** Parses a response, whose bytes it may keep. Throws an {@link IOException} if it is malformed. */
+    /** Parses a response and may retain the array. Throws {@link IOException} if the response is malformed. */
     interface Parser<T> {
         T parse(byte[] response) throws IOException;
     }
 
-    /** The same call as that of the stubs, but with this reader for the response. */
+    /** Returns a copy of a generated method descriptor that parses responses with {@code parser}. */
     static <Q, T> MethodDescriptor<Q, T> method(MethodDescriptor<Q, ?> stub, Parser<T> parser) {
         return stub.toBuilder(stub.getRequestMarshaller(), new RawMarshaller<>(parser))
                 .build();
     }
 
-    /** Parses a response without copying its byte strings: they point into this array. */
+    /** Returns an input whose byte strings alias the array instead of copying it. */
     static CodedInputStream zeroCopyInput(byte[] response) {
         CodedInputStream fields = UnsafeByteOperations.unsafeWrap(response).newCodedInput();
         fields.enableAliasing(true);
@@ -35,21 +33,21 @@ record RawMarshaller<T>(Parser<T> parser) implements MethodDescriptor.Marshaller
 
     @Override
     public InputStream stream(T value) {
-        throw new UnsupportedOperationException("answers are received only");
+        throw new UnsupportedOperationException("only responses are supported");
     }
 
     @Override
     public T parse(InputStream response) {
         try {
-            // gRPC has received all of it by now, and knows its length.
+            // gRPC has buffered the entire message, so available() is its exact length.
             byte[] bytes = new byte[response.available()];
             if (response.readNBytes(bytes, 0, bytes.length) < bytes.length || response.read() >= 0) {
-                throw new IOException("its length is not known");
+                throw new IOException("unexpected message length");
             }
             return parser.parse(bytes);
         } catch (IOException e) {
             throw Status.INTERNAL
-                    .withDescription("the answer cannot be read: " + e.getMessage())
+                    .withDescription("malformed response: " + e.getMessage())
                     .withCause(e)
                     .asRuntimeException();
         }

@@ -18,6 +18,7 @@ import io.grpc.stub.MetadataUtils;
 import java.io.IOException;
 import java.net.URI;
 import java.time.Duration;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
@@ -25,18 +26,17 @@ import java.util.concurrent.locks.ReentrantLock;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Makes the calls to one member: with a deadline, as a logged-in user if the member requires one, and with errors that
- * operators understand.
+ * Invokes RPCs on one member, adding deadlines, authentication and error translation.
  *
- * <p>The agent logs in only after the member has refused a call for lack of a valid token: a login needs a quorum, and
- * calls that need no user must work without one. etcd forgets simple tokens when it stops, and five minutes after their
- * last use.
+ * <p>Login is lazy: it happens only after the member rejects a call for a missing or invalid token. Logging in requires
+ * a quorum, and calls that need no user must work without one. etcd discards simple tokens on shutdown and five minutes
+ * after their last use.
  */
 final class RpcInvoker {
 
     private static final Metadata.Key<String> TOKEN_HEADER = Metadata.Key.of("token", Metadata.ASCII_STRING_MARSHALLER);
 
-    /** The default limit for a response, the same as gRPC's. */
+    /** Same as gRPC's default. */
     private static final int DEFAULT_MAX_RESPONSE_BYTES = 4 << 20;
 
     private final EtcdChannel channel;
@@ -44,39 +44,33 @@ final class RpcInvoker {
     private final GrpcErrorMapper errors;
     private final ReentrantLock loginLock = new ReentrantLock();
 
-    /** The token of the last login; empty before the first one. */
-    private volatile Optional<String> token = Optional.empty();
+    /** Null until the first login. */
+    private volatile @Nullable String token;
 
-    /** Whether the member has refused a call that used the current token, or none. */
+    /** Whether the member rejected the current token, or an unauthenticated call. */
     private volatile boolean tokenRejected;
 
-    /** @param credentials who the agent is to this member */
     RpcInvoker(URI endpoint, EtcdChannel channel, Credentials credentials) {
         this.channel = channel;
         this.login = credentials.login();
         this.errors = new GrpcErrorMapper(endpoint, credentials);
     }
 
-    /** Translates the errors of failed calls. */
     GrpcErrorMapper errors() {
         return errors;
     }
 
     /**
-     * Makes a call that has one response.
+     * Invokes a unary RPC.
      *
-     * @param action what the call does, for operators: "list members"
+     * @param action the name of the call in error messages, such as "status request"
      */
     <Q, A> A call(MethodDescriptor<Q, A> method, Q request, String action, Duration timeout) throws EtcdException {
         RequiredPermission permission = RequiredPermission.forService(String.valueOf(method.getServiceName()));
         return call(method, request, action, permission, timeout, DEFAULT_MAX_RESPONSE_BYTES);
     }
 
-    /**
-     * Makes a call that has one response.
-     *
-     * @param maxBytes the limit for the response
-     */
+    /** Invokes a unary RPC with an explicit permission and response size limit. */
     <Q, A> A call(
             MethodDescriptor<Q, A> method,
             Q request,
@@ -93,19 +87,19 @@ final class RpcInvoker {
                         rpcChannel, method, options.withMaxInboundMessageSize(maxBytes), request));
     }
 
-    /** A call that ends at its deadline, on the server too. It throws a {@link StatusRuntimeException} if it fails. */
+    /** An RPC that honors the deadline in its options and throws {@link StatusRuntimeException} on failure. */
     interface Rpc<T, X extends Exception> {
         T invoke(Channel rpcChannel, CallOptions options) throws EtcdException, X;
     }
 
     /**
-     * Makes a call. If etcd refuses it for lack of a valid token, logs in and makes the call again. That is safe,
-     * because etcd checks the token before it does anything.
+     * Invokes an RPC. If etcd rejects the token, logs in and retries once. This is safe because etcd checks the token
+     * before applying anything.
      */
     <T, X extends Exception> T invoke(String action, RequiredPermission permission, Duration timeout, Rpc<T, X> rpc)
             throws EtcdException, X {
         Deadline deadline = Deadline.after(timeout, System::nanoTime);
-        Optional<String> usedToken = token;
+        String usedToken = token;
         try {
             try {
                 return rpc.invoke(channel(usedToken), callOptions(deadline));
@@ -114,21 +108,21 @@ final class RpcInvoker {
                     throw e;
                 }
             }
-            return rpc.invoke(channel(Optional.of(logIn(deadline))), callOptions(deadline));
+            return rpc.invoke(channel(logIn(deadline)), callOptions(deadline));
         } catch (StatusRuntimeException e) {
             throw errors.map(action, permission, Optional.of(timeout), e);
         }
     }
 
-    /** Waits for the next message of a stream. */
+    /** A blocking operation, typically reading the next message of a stream. */
     interface BlockingRead<T> {
         T run() throws StatusException, TimeoutException, InterruptedException;
     }
 
     /**
-     * Waits, and turns every failure into a status.
+     * Runs a blocking operation and converts its checked exceptions to gRPC statuses.
      *
-     * @throws StatusRuntimeException if the call has failed, the time is up, or the thread was interrupted
+     * @throws StatusRuntimeException on failure, timeout or interrupt
      */
     static <T> T await(BlockingRead<T> read) {
         try {
@@ -148,48 +142,50 @@ final class RpcInvoker {
     }
 
     /**
-     * The token for a stream. A stream cannot simply be tried again after a refusal, so this logs in first if the last
-     * token was refused.
+     * Returns the token for a new stream, or null if there is none. Streams are not retried, so this logs in first if
+     * the last token was rejected.
      *
-     * @throws StatusRuntimeException if etcd refuses the login, or does not answer
+     * @throws StatusRuntimeException if the login fails
      */
-    Optional<String> tokenForStream(Deadline deadline) throws EtcdException {
-        return tokenRejected ? Optional.of(logIn(deadline)) : token;
+    @Nullable
+    String tokenForStream(Deadline deadline) throws EtcdException {
+        return tokenRejected ? logIn(deadline) : token;
     }
 
-    /** The channel for the next call, which sends this token. */
-    Channel channel(Optional<String> sentToken) {
-        if (sentToken.isEmpty()) {
+    /** Returns a channel that attaches the token, if any, to each call. */
+    Channel channel(@Nullable String authToken) {
+        if (authToken == null) {
             return channel.get();
         }
         Metadata headers = new Metadata();
-        headers.put(TOKEN_HEADER, sentToken.get());
+        headers.put(TOKEN_HEADER, authToken);
         return ClientInterceptors.intercept(channel.get(), MetadataUtils.newAttachHeadersInterceptor(headers));
     }
 
     /**
-     * Whether a login would help a call that was refused. Remembers it for the next calls.
+     * Marks the token as rejected if the error calls for a new login.
      *
-     * @param usedToken the token that the call used
+     * @param usedToken the token sent with the failed call
      * @param errorText etcd's error message
+     * @return whether logging in may fix the error
      */
-    boolean recordAuthError(Optional<String> usedToken, @Nullable String errorText) {
+    boolean recordAuthError(@Nullable String usedToken, @Nullable String errorText) {
         boolean needsLogin = login.isPresent()
                 && errorText != null
                 && (errorText.contains("user name is empty")
                         || errorText.contains("invalid auth token")
                         || errorText.contains("revision of auth store is old"));
-        if (needsLogin && token.equals(usedToken)) {
+        if (needsLogin && Objects.equals(token, usedToken)) {
             tokenRejected = true;
         }
         return needsLogin;
     }
 
     /**
-     * Logs in, or returns the token that another thread has got meanwhile.
+     * Logs in, unless another thread has already obtained a new token.
      *
-     * @throws EtcdException if the password cannot be read
-     * @throws StatusRuntimeException if etcd refuses the login, or does not answer
+     * @throws EtcdException if the password file is unusable
+     * @throws StatusRuntimeException if the login fails
      */
     private String logIn(Deadline deadline) throws EtcdException {
         EtcdLogin user = login.orElseThrow();
@@ -197,9 +193,9 @@ final class RpcInvoker {
             throw Status.DEADLINE_EXCEEDED.asRuntimeException();
         }
         try {
-            Optional<String> currentToken = token;
-            if (currentToken.isPresent() && !tokenRejected) {
-                return currentToken.get();
+            String currentToken = token;
+            if (currentToken != null && !tokenRejected) {
+                return currentToken;
             }
             AuthenticateRequest request = AuthenticateRequest.newBuilder()
                     .setName(user.user())
@@ -208,11 +204,11 @@ final class RpcInvoker {
             String newToken = ClientCalls.blockingUnaryCall(
                             channel.get(), AuthGrpc.getAuthenticateMethod(), callOptions(deadline), request)
                     .getToken();
-            token = Optional.of(newToken);
+            token = newToken;
             tokenRejected = false;
             return newToken;
         } catch (IOException e) {
-            throw errors.exception(Kind.PERMISSION_DENIED, "no login: " + e.getMessage(), e);
+            throw new EtcdException(Kind.PERMISSION_DENIED, "cannot log in to etcd: " + e.getMessage(), e);
         } finally {
             loginLock.unlock();
         }

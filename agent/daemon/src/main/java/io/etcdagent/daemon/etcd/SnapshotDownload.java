@@ -18,22 +18,22 @@ import java.time.Duration;
 import java.util.concurrent.TimeUnit;
 
 /**
- * Downloads a member's backend file, in parts of 32 KiB as etcd sends them. It asks for the next part only when the
- * last one was taken, so that no more than gRPC's flow control window is in memory.
+ * Downloads a snapshot in the 32 KiB chunks that etcd sends. Each chunk is requested only after the previous one is
+ * consumed, so memory use is bounded by gRPC's flow control window.
  *
- * @param deadline deadline for the whole download
- * @param idleTimeout how long the member may send nothing; the time that the receiver takes does not count
+ * @param deadline the deadline for the entire download
+ * @param idleTimeout the maximum time without data, excluding time spent in the receiver
  */
 record SnapshotDownload(GrpcErrorMapper errors, Deadline deadline, Duration idleTimeout) {
 
-    static final String ACTION = "take a snapshot";
+    static final String ACTION = "snapshot";
 
     /**
-     * Passes everything to the receiver, on this thread.
+     * Streams the snapshot to the receiver on the calling thread.
      *
-     * @return the number of bytes
-     * @throws StatusRuntimeException if the call failed
-     * @throws EtcdException if it was too slow
+     * @return the number of bytes received
+     * @throws StatusRuntimeException if the RPC fails
+     * @throws EtcdException if the download times out
      */
     long download(Channel channel, CallOptions options, SnapshotReceiver receiver) throws EtcdException, IOException {
         BlockingClientCall<SnapshotRequest, SnapshotResponse> call = ClientCalls.blockingV2ServerStreamingCall(
@@ -59,14 +59,14 @@ record SnapshotDownload(GrpcErrorMapper errors, Deadline deadline, Duration idle
             if (e.getStatus().getCode() != Status.Code.DEADLINE_EXCEEDED) {
                 throw e;
             }
-            String reason = deadline.isExpired()
-                    ? "it took too long"
-                    : "no data was received for " + GrpcErrorMapper.formatDuration(idleTimeout);
-            throw errors.exception(
-                    Kind.TIMEOUT, "\"" + ACTION + "\" was given up: " + reason + "; " + bytes + " bytes had come", e);
+            String message = "snapshot timed out after " + bytes + " bytes";
+            if (!deadline.isExpired()) {
+                message += ": no data was received for " + GrpcErrorMapper.formatDuration(idleTimeout);
+            }
+            throw errors.exception(Kind.TIMEOUT, message, e);
         } finally {
-            // No effect on a call that has ended.
-            call.cancel("nobody takes the snapshot any more", null);
+            // A no-op if the call has completed.
+            call.cancel("download aborted", null);
         }
     }
 }

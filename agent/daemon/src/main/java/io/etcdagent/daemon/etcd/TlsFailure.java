@@ -12,27 +12,27 @@ import java.util.Optional;
 import java.util.stream.Stream;
 import javax.net.ssl.SSLException;
 
-/** Why a TLS handshake with a member failed. Each reason proves that a process listens there. */
+/** The cause of a failed TLS handshake with a member. Any of these proves that a process is listening. */
 public enum TlsFailure {
-    /** The member's certificate has expired, or is not valid yet. */
+    /** The server certificate has expired or is not yet valid. */
     SERVER_EXPIRED,
-    /** The member's certificate does not chain to the agent's CA file. */
+    /** The server certificate does not chain to the agent's CA file. */
     SERVER_UNTRUSTED,
-    /** The member's certificate is unacceptable for another reason, such as its names. */
+    /** The server certificate is invalid for another reason, such as a host name mismatch. */
     SERVER_INVALID,
-    /** The member sent an alert: it does not accept the agent's certificate, or its TLS version. */
+    /** The server sent an alert, rejecting the client certificate or the TLS version. */
     CLIENT_REJECTED,
     /**
-     * The member rejects a certificate that the agent's CA file vouches for. It trusts other CAs than those on disk,
-     * because etcd reads its CA file only at startup.
+     * The server rejects a certificate that chains to the CA file on disk. etcd loads its CA file only at startup, so
+     * it still trusts the previous CAs.
      */
     STALE_CA,
-    /** The member does not speak TLS. */
+    /** The server does not use TLS. */
     NOT_TLS;
 
     private static final int MAX_CAUSES = 20;
 
-    /** Classifies an exception by its causes; empty if the member sent nothing that made a handshake fail. */
+    /** Classifies an exception by its cause chain. Returns empty if it is not a handshake failure. */
     public static Optional<TlsFailure> of(Throwable e) {
         List<Throwable> causes = Stream.iterate(e, Objects::nonNull, Throwable::getCause)
                 .limit(MAX_CAUSES)
@@ -47,11 +47,11 @@ public enum TlsFailure {
         if (contains(causes, NotSslRecordException.class)) {
             return Optional.of(NOT_TLS);
         }
-        // Without a handshake, a CertificateException is about the agent's own files.
+        // Outside a handshake, a CertificateException refers to the agent's own files.
         if (contains(causes, SSLException.class) && contains(causes, CertificateException.class)) {
             return Optional.of(SERVER_INVALID);
         }
-        // The JDK has no type for a received alert.
+        // The JDK has no exception type for a received alert.
         boolean alert = causes.stream()
                 .anyMatch(cause -> cause instanceof SSLException
                         && String.valueOf(cause.getMessage()).contains("Received fatal alert"));

@@ -6,17 +6,17 @@ import java.util.Optional;
 import java.util.stream.Stream;
 
 /**
- * The files for TLS between the agent and the members of its cluster; all are PEM.
+ * The PEM files for the agent's TLS connections to etcd.
  *
- * @param ca the CAs that sign the members' certificates
- * @param cert the agent's client certificate with its intermediates; empty if members require none
- * @param key its private key; present exactly if the certificate is
+ * @param ca the CAs that sign the server certificates
+ * @param cert the client certificate and its intermediates; empty if etcd requires none
+ * @param key the private key; present if and only if {@code cert} is
  */
 public record TlsFiles(Path ca, Optional<Path> cert, Optional<Path> key) {
 
     public TlsFiles {
         if (cert.isPresent() != key.isPresent()) {
-            throw new IllegalArgumentException("a client certificate and its key must be set together: there is only "
+            throw new IllegalArgumentException("the client certificate and key must be set together, but got only "
                     + cert.or(() -> key).orElseThrow());
         }
     }

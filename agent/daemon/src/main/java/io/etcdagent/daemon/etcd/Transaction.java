@@ -10,25 +10,22 @@ import java.util.List;
 import java.util.Optional;
 import java.util.stream.Stream;
 
-/**
- * A transaction: if all comparisons hold, it makes all writes, otherwise none. Immutable; each method returns a new
- * one.
- */
+/** An immutable etcd transaction. The writes are applied atomically if all comparisons succeed. */
 public record Transaction(List<Comparison> comparisons, List<Write> writes) {
 
     /**
-     * Compares the revision at which a key was created or last written.
+     * Compares the create or mod revision of a key for equality.
      *
-     * @param created true for the create revision, false for that of the last write
-     * @param revision 0 if the key must not exist
+     * @param created true for the create revision, false for the mod revision
+     * @param revision the expected revision, or 0 if the key must not exist
      */
     public record Comparison(String key, boolean created, long revision) {}
 
     /**
-     * Writes or deletes a key.
+     * A put or delete.
      *
-     * @param value empty to delete the key
-     * @param lease the lease that the key belongs to, 0 for none
+     * @param value the new value, or empty to delete the key
+     * @param lease the ID of the lease to attach, or 0
      */
     public record Write(String key, Optional<String> value, long lease) {}
 
@@ -108,8 +105,8 @@ public record Transaction(List<Comparison> comparisons, List<Write> writes) {
     /**
      * The result of a transaction.
      *
-     * @param succeeded whether the comparisons held and the writes were made
-     * @param revision the store's revision afterwards
+     * @param succeeded whether the comparisons succeeded and the writes were applied
+     * @param revision the store's revision after the transaction
      */
     public record Outcome(boolean succeeded, long revision) {}
 }

@@ -5,8 +5,8 @@ import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
 /**
- * The host and port of a URL. {@link URI} does not accept underscores in host names (RFC 2396, 3.2.2), which occur in
- * Compose files and old inventories. etcd, Go and curl do.
+ * Extracts the host and port of a URL. Unlike etcd, Go and curl, {@link URI} rejects underscores in host names (RFC
+ * 2396, 3.2.2), which are common in Compose files and old inventories.
  */
 public final class UrlHost {
 
@@ -14,7 +14,7 @@ public final class UrlHost {
 
     private UrlHost() {}
 
-    /** The host, with brackets around an IPv6 address; empty if there is none. */
+    /** Returns the host, with brackets around an IPv6 address, or an empty string if there is none. */
     public static String of(URI url) {
         if (url.getHost() != null) {
             return url.getHost();
@@ -23,7 +23,7 @@ public final class UrlHost {
         return authority.matches() ? authority.group(1) : "";
     }
 
-    /** The port, or -1 if there is none. */
+    /** Returns the port, or -1 if there is none. */
     public static int port(URI url) {
         if (url.getHost() != null) {
             return url.getPort();

@@ -10,8 +10,8 @@ import io.etcd.jetcd.api.WatchResponse;
 import java.io.IOException;
 
 /**
- * One response of a watch; {@link #next} steps through its changes. A response can have a hundred thousand small
- * changes, so each is parsed only when its turn comes.
+ * A cursor over the events of one watch response. A response can hold a hundred thousand small events, so they are
+ * parsed lazily.
  */
 public final class WatchBatch {
 
@@ -22,7 +22,7 @@ public final class WatchBatch {
     private boolean deleted;
     private KeyEntry key = KeyEntry.of(KeyValue.getDefaultInstance());
 
-    /** @param response a serialized {@code WatchResponse}; nobody may change the array afterwards */
+    /** Parses a serialized {@code WatchResponse} and takes ownership of the array. */
     WatchBatch(byte[] response) throws IOException {
         input = RawMarshaller.zeroCopyInput(response);
         CodedInputStream fields = CodedInputStream.newInstance(response);
@@ -39,10 +39,10 @@ public final class WatchBatch {
     }
 
     /**
-     * Steps to the next change.
+     * Advances to the next event.
      *
-     * @return false after the last one
-     * @throws IllegalArgumentException if etcd sent something that is not a change
+     * @return false if there are no more events
+     * @throws IllegalArgumentException if the event is malformed
      */
     public boolean next() {
         try {
@@ -57,11 +57,11 @@ public final class WatchBatch {
             }
             return false;
         } catch (IOException e) {
-            throw new IllegalArgumentException("etcd sent a change that cannot be read: " + e.getMessage(), e);
+            throw new IllegalArgumentException("malformed watch event: " + e.getMessage(), e);
         }
     }
 
-    /** Whether the current change deleted the key; otherwise it was written. */
+    /** Returns whether the current event is a delete rather than a put. */
     public boolean isDelete() {
         return deleted;
     }
@@ -74,7 +74,7 @@ public final class WatchBatch {
         return hasChanges;
     }
 
-    /** Everything in the response except the changes. */
+    /** Returns the response without its events. */
     WatchResponse metadata() {
         return metadata;
     }

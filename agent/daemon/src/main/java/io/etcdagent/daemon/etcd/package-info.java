@@ -1,4 +1,4 @@
-/** The calls that the agent makes to etcd: members, status, keys, leases. Every call has a deadline; ids are unsigned. */
+/** The agent's etcd client: membership, status, keys and leases. Every call has a timeout, and IDs are unsigned. */
 @NullMarked
 package io.etcdagent.daemon.etcd;
 

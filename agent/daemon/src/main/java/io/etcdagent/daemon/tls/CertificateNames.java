@@ -12,19 +12,18 @@ import javax.naming.directory.Attribute;
 import javax.naming.ldap.LdapName;
 import javax.naming.ldap.Rdn;
 
-/** Reads the names in a certificate. */
+/** Extracts the common name and subject alternative names from a certificate. */
 public final class CertificateNames {
 
-    /** The kind of a name: the subject's common name, or one kind of its alternative names. */
+    /** The subject's common name, or a type of subject alternative name. */
     public enum Kind {
-        /** The subject's common name. */
         CN(-1),
         EMAIL(1),
         DNS(2),
         URI(6),
         IP(7);
 
-        /** The tag of this kind of alternative name (RFC 5280, section 4.2.1.6). */
+        /** The GeneralName tag (RFC 5280, section 4.2.1.6). */
         private final int tag;
 
         Kind(int tag) {
@@ -35,8 +34,8 @@ public final class CertificateNames {
     private CertificateNames() {}
 
     /**
-     * The subject's common name, unescaped; empty if there is none, if there are several, or if it is not text. Callers
-     * decide about access by this name, so it must not be ambiguous.
+     * Returns the unescaped common name, or empty unless the subject has exactly one textual CN. The name is used for
+     * authorization, so it must be unambiguous.
      */
     public static Optional<String> commonName(X509Certificate certificate) {
         List<Object> values = new ArrayList<>();
@@ -54,7 +53,7 @@ public final class CertificateNames {
     }
 
     /**
-     * All names of one kind; IP addresses without brackets.
+     * Returns all names of a kind. IP addresses have no brackets.
      *
      * @throws CertificateParsingException if the extension is malformed
      */

@@ -5,9 +5,8 @@ import java.util.Comparator;
 import java.util.List;
 
 /**
- * The order in which the agent prefers cipher suites: ChaCha20-Poly1305 before AES-GCM. To save memory, the agent runs
- * without Java's optimizing compiler (C2), and so without the processor's instructions for AES. ChaCha20 then takes a
- * third of the time.
+ * Orders cipher suites with ChaCha20-Poly1305 before AES-GCM. To save memory, the agent runs without the C2 compiler
+ * and therefore without AES intrinsics, which makes ChaCha20 three times faster.
  */
 public final class CipherOrder {
 

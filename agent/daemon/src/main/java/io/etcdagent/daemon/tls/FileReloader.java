@@ -14,18 +14,16 @@ import java.util.function.LongSupplier;
 import org.slf4j.Logger;
 
 /**
- * An object that is made from files, and made again when the files are renewed while the agent runs. Nothing watches
- * the files. Callers run {@link #reloadIfChanged} before they use the object, which checks the files every few seconds at most.
- * New files are used as soon as all of them fit together. Until then the old ones stay in use, because a renewal may
- * write one file after the other.
+ * Holds an object loaded from files, and reloads it when the files change. There is no background watcher: callers
+ * invoke {@link #reloadIfChanged} before each use, which checks at most every few seconds. A renewal may replace the
+ * files one at a time, so the previous object stays in use until the new files are consistent. A failed initial load is
+ * retried in the same way.
  *
- * <p>If the files cannot be used at the start, they are tried again in the same way.
- *
- * @param <T> what is made from the files
+ * @param <T> the type of the loaded object
  */
 public final class FileReloader<T> {
 
-    /** Much shorter than the time between two health checks, which notice a renewal in any case. */
+    /** Much shorter than the health check interval, so every health check can pick up a renewal. */
     private static final Duration CHECK_INTERVAL = Duration.ofSeconds(2);
 
     private final String name;
@@ -35,18 +33,18 @@ public final class FileReloader<T> {
     private final LongSupplier nanoClock;
 
     private final ReentrantLock checkLock = new ReentrantLock();
-    // Guarded by checking: the state of the files when they were last read.
+    // Guarded by checkLock.
     private List<String> loadedVersions = List.of();
     private volatile Deadline nextCheck;
     private volatile State<T> state = new State<>(0, Optional.empty(), Optional.empty());
 
-    /** Reads the files. */
+    /** Loads the object from the files. */
     @FunctionalInterface
     public interface Loader<T> {
         /**
-         * Makes the object from the files as they are now.
+         * Reads the current contents of the files.
          *
-         * @throws TlsFilesException if a file cannot be used, or if the files do not fit together
+         * @throws TlsFilesException if a file is unusable or the files do not match
          */
         T load() throws TlsFilesException;
     }
@@ -54,11 +52,11 @@ public final class FileReloader<T> {
     private record State<T>(long generation, Optional<T> latest, Optional<String> error) {}
 
     /**
-     * Reads the files. If they cannot be used, {@link #error} says why.
+     * Performs the initial load. A failure is reported through {@link #error}.
      *
-     * @param name names all the files, at the beginning of a log message
-     * @param files the best known one first
-     * @param log gets a message about each change and each new fault, but not about the first reading
+     * @param name describes the files in log messages, such as "etcd client TLS files"
+     * @param files the files to monitor; the first one is named in log messages
+     * @param log receives a message for each reload and each new error, but not for the initial load
      */
     public FileReloader(String name, List<Path> files, Loader<T> loader, Logger log, LongSupplier nanoClock) {
         this.name = name;
@@ -70,22 +68,22 @@ public final class FileReloader<T> {
         load();
     }
 
-    /** The object in use; empty if there have never been usable files. Never reads files, and never blocks. */
+    /** Returns the current object, or empty if no load has succeeded. Never blocks. */
     public Optional<T> latest() {
         return state.latest();
     }
 
-    /** A number that changes with the object in use. */
+    /** Returns a counter that increases with each successful load. */
     public long generation() {
         return state.generation();
     }
 
-    /** Why the current files are not used, with the remedy; empty if they are used. */
+    /** Returns the reason why the files on disk could not be loaded, or empty if they are in use. */
     public Optional<String> error() {
         return state.error();
     }
 
-    /** Checks the files if a check is due, and reads them if they have changed. */
+    /** Reloads the files if the check interval has elapsed and they have changed. */
     public void reloadIfChanged() {
         if (!nextCheck.isExpired() || !checkLock.tryLock()) {
             return;
@@ -96,15 +94,13 @@ public final class FileReloader<T> {
             load();
             State<T> current = state;
             if (current.generation() != previous.generation()) {
-                log.info("{} have changed ({}); the new ones are in use now.", name, files.get(0));
+                log.info("Reloaded {} ({})", name, files.get(0));
             } else if (current.error().isPresent() && !current.error().equals(previous.error())) {
                 log.warn(
-                        "{} have changed and cannot be used: {}. {}",
+                        "Cannot reload {}: {}. {}",
                         name,
                         current.error().get(),
-                        current.latest().isPresent()
-                                ? "The old ones stay in use until they can."
-                                : "They are tried again.");
+                        current.latest().isPresent() ? "Keeping the previous certificates." : "Will retry.");
             }
         } finally {
             checkLock.unlock();
@@ -113,14 +109,13 @@ public final class FileReloader<T> {
 
     private void load() {
         List<String> versions = currentVersions();
-        // Faulty files are tried again even if they look unchanged: they may have been made readable.
+        // After an error, retry even if the files look unchanged: their permissions may have been fixed.
         if (versions.equals(loadedVersions) && state.error().isEmpty()) {
             return;
         }
         try {
             T loaded = loader.load();
-            // If the files have changed meanwhile, this may be a mix of old and new ones. The next check reads them
-            // again.
+            // Files that changed during the load may be a mix of old and new; leave them to the next check.
             if (currentVersions().equals(versions)) {
                 loadedVersions = versions;
                 state = new State<>(state.generation() + 1, Optional.of(loaded), Optional.empty());
@@ -135,15 +130,13 @@ public final class FileReloader<T> {
         return files.stream().map(FileReloader::fileVersion).toList();
     }
 
-    /**
-     * Identifies a version of a file without reading it. It changes if the file is written, or replaced by another one.
-     */
+    /** Returns a fingerprint that changes when the file is modified or replaced, without reading it. */
     private static String fileVersion(Path file) {
         try {
             BasicFileAttributes attributes = Files.readAttributes(file, BasicFileAttributes.class);
             return attributes.fileKey() + " " + attributes.size() + " " + attributes.lastModifiedTime();
         } catch (IOException e) {
-            return "not seen";
+            return "unavailable";
         }
     }
 }

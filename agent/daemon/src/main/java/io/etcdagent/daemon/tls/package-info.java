@@ -1,4 +1,4 @@
-/** Reads certificates and keys from files, and notices when the files are renewed. */
+/** Loads certificates and keys from files, and reloads them when they are renewed. */
 @NullMarked
 package io.etcdagent.daemon.tls;
 

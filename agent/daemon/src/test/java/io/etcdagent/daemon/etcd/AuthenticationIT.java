@@ -27,7 +27,7 @@ import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Uses a real etcd with authentication. */
+/** Tests against an etcd with authentication enabled. */
 class AuthenticationIT {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(10);
@@ -40,7 +40,7 @@ class AuthenticationIT {
 
     private static LocalCluster cluster;
 
-    /** With the lowest bcrypt cost, so that logins are fast. */
+    /** Uses the lowest bcrypt cost to keep logins fast. */
     @BeforeAll
     static void start() {
         cluster = LocalCluster.plain(1, List.of("--bcrypt-cost=4"));
@@ -62,7 +62,7 @@ class AuthenticationIT {
         cluster.awaitHealthy(TIMEOUT);
     }
 
-    /** Creates the user root with the password "top", and turns authentication on. */
+    /** Creates the user root with the password "top" and enables authentication. */
     private static void enableAuthentication(EtcdProcess member, List<String> options) {
         etcdctl(member, options, "user", "add", "root:top");
         etcdctl(member, options, "user", "grant-role", "root", "root");
@@ -91,12 +91,13 @@ class AuthenticationIT {
 
     /** Runs the commands that an error message recommends. */
     private static void runSuggestedCommands(EtcdProcess member, String message, String marker, List<String> options) {
+        assertTrue(message.contains(marker), message);
         String commands = message.substring(message.indexOf(marker) + marker.length());
         for (String command : commands.split("; ", -1)) {
             if (command.startsWith("etcdctl ")) {
                 List<String> arguments =
                         new ArrayList<>(Arrays.asList(command.substring(8).split(" ", -1)));
-                // Pass the password as an argument, because nobody answers the prompt.
+                // Pass the password as an argument to avoid the interactive prompt.
                 if (arguments.subList(0, 2).equals(List.of("user", "add")) && arguments.size() == 3) {
                     arguments.set(2, arguments.get(2) + ":secret");
                 }
@@ -109,16 +110,16 @@ class AuthenticationIT {
     void call_noUser_printsWorkingSetupCommands() throws Exception {
         try (TestConnections anonymous = TestConnections.plain()) {
             EtcdConnection connection = anonymous.to(member());
-            // Calls that need no user work without one.
+            // These calls do not require a user.
             connection.status(TIMEOUT);
             connection.members(TIMEOUT);
             connection.alarms(TIMEOUT);
             connection.linearizableRead(TIMEOUT);
 
             String message = assertDenied(connection).getMessage();
-            assertTrue(message.contains("\"get " + KEY + "\" was refused: etcdserver: user name is empty"), message);
+            assertTrue(message.contains("read of " + KEY + " was refused: etcdserver: user name is empty"), message);
             assertTrue(message.contains("ETCD_AGENT_ETCD_USER=etcd-agent"), message);
-            runSuggestedCommands(member(), message, "Create one: ", AS_ROOT);
+            runSuggestedCommands(member(), message, "create the user: ", AS_ROOT);
         }
         try (TestConnections agent = TestConnections.plain(login("etcd-agent", "secret"))) {
             assertAllCallsSucceed(agent.to(member()));
@@ -133,15 +134,16 @@ class AuthenticationIT {
 
     @Test
     void call_missingPermission_printsWorkingGrantCommands() throws Exception {
-        etcdctl(member(), AS_ROOT, "user", "add", "watchman:secret");
-        try (TestConnections agent = TestConnections.plain(login("watchman", "secret"))) {
+        etcdctl(member(), AS_ROOT, "user", "add", "monitor:secret");
+        try (TestConnections agent = TestConnections.plain(login("monitor", "secret"))) {
             String message = assertDenied(agent.to(member())).getMessage();
             // The user exists already.
-            runSuggestedCommands(member(), message.replace("etcdctl user add watchman; ", ""), "Grant it: ", AS_ROOT);
+            runSuggestedCommands(
+                    member(), message.replace("etcdctl user add monitor; ", ""), "To grant access, run: ", AS_ROOT);
 
             assertAllCallsSucceed(agent.to(member()));
         }
-        deleteUserAndRole("watchman");
+        deleteUserAndRole("monitor");
     }
 
     private static void assertAllCallsSucceed(EtcdConnection connection) throws EtcdException {
@@ -160,7 +162,7 @@ class AuthenticationIT {
         connection.linearizableRead(TIMEOUT);
     }
 
-    /** etcd keeps simple tokens only in memory, so it forgets them when it restarts. */
+    /** Simple tokens are kept only in memory, so a restart invalidates them. */
     @Test
     void callAndWatch_tokenLostInRestart_logInAgain() throws Exception {
         RecordingWatchListener oldWatch = new RecordingWatchListener();
@@ -174,15 +176,15 @@ class AuthenticationIT {
 
             restart();
             oldWatch.awaitError(TIMEOUT);
-            // A watch with the old token ends at once, and makes the next one log in.
+            // A watch with the stale token fails immediately and makes the next watch log in.
             RecordingWatchListener newWatch = Await.until(
-                    "a watch is in place again",
+                    "the watch is re-established",
                     TIMEOUT,
                     () -> {
                         RecordingWatchListener next = new RecordingWatchListener();
                         connection.watch("/etcd-agent/", next);
                         Await.until(
-                                "it begins or ends",
+                                "the watch starts or fails",
                                 TIMEOUT,
                                 () -> next.hasStarted() || !next.errors().isEmpty());
                         return next;
@@ -242,7 +244,8 @@ class AuthenticationIT {
                 agent.to(member).get(KEY, TIMEOUT);
 
                 renew(files, node, clock);
-                runSuggestedCommands(member, assertDenied(agent.to(member)).getMessage(), "Grant it: ", asRoot);
+                runSuggestedCommands(
+                        member, assertDenied(agent.to(member)).getMessage(), "To grant access, run: ", asRoot);
                 assertAllCallsSucceed(agent.to(member));
             }
         }

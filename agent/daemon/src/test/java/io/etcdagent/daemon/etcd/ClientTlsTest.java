@@ -53,8 +53,7 @@ class ClientTlsTest {
     }
 
     /**
-     * A long key that follows its parameters in the file, and a key of a new kind. {@code TlsTransportTest} covers the
-     * usual ones.
+     * Covers a P-521 key preceded by EC parameters, and Ed25519. {@code TlsTransportTest} covers the common key types.
      */
     @ParameterizedTest
     @ValueSource(strings = {"ecparam -name secp521r1 -genkey", "genpkey -algorithm ed25519"})

@@ -17,7 +17,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Uses real members of two clusters. */
+/** Tests failover when a member's address is taken over by another cluster. */
 @ExtendWith(DisruptibleClusterExtension.class)
 class ClusterMismatchIT {
 
@@ -40,8 +40,8 @@ class ClusterMismatchIT {
                 EtcdException e = assertThrows(EtcdException.class, () -> singleMember.commit(write, TIMEOUT));
                 assertEquals(EtcdException.Kind.REFUSED, e.kind());
                 assertEquals(
-                        replaced.clientUrl() + " is not asked: it belongs to cluster "
-                                + otherCluster.clusterId().hex() + ", and this agent to cluster " + clusterId.hex(),
+                        "cluster ID mismatch: expected " + clusterId.hex() + ", found "
+                                + otherCluster.clusterId().hex() + " (" + replaced.clientUrl() + ")",
                         e.getMessage());
                 failover(connections, clusterId, List.of(replaced, leader)).commit(write, TIMEOUT);
                 assertTrue(connections.to(leader).get("/foreign/a", TIMEOUT).isPresent());

@@ -9,22 +9,19 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
-/**
- * Errors that the etcd in these tests does not return. {@link AuthenticationIT} tries the remedies for the others on
- * a real etcd.
- */
+/** Covers errors that the test etcd does not return. {@link AuthenticationIT} verifies the other remedies. */
 class CredentialsTest {
 
     private static final Credentials CREDENTIALS = new Credentials(
-            Optional.of(new EtcdLogin("watchman", Path.of("/etc/etcd-agent/password"))), Optional.empty(), "/ours");
+            Optional.of(new EtcdLogin("monitor", Path.of("/etc/etcd-agent/password"))), Optional.empty(), "/custom");
 
     @ParameterizedTest
     @CsvSource({
         "etcdserverpb.Maintenance, ROOT",
         "etcdserverpb.Cluster, ROOT",
-        "etcdserverpb.KV, KEYS",
-        "etcdserverpb.Lease, KEYS",
-        "etcdserverpb.Watch, KEYS",
+        "etcdserverpb.KV, AGENT_KEYS",
+        "etcdserverpb.Lease, AGENT_KEYS",
+        "etcdserverpb.Watch, AGENT_KEYS",
     })
     void forService_mapsServiceToPermission(String service, RequiredPermission expected) {
         assertEquals(expected, RequiredPermission.forService(service));
@@ -33,15 +30,15 @@ class CredentialsTest {
     @Test
     void remedy_rootRequired_grantsRootRole() {
         assertEquals(
-                "This version of etcd requires the root role: etcdctl user grant-role watchman root",
+                "This version of etcd requires the root role: etcdctl user grant-role monitor root",
                 CREDENTIALS.remedy(RequiredPermission.ROOT, "etcdserver: permission denied"));
     }
 
     @Test
     void remedy_agentKeys_grantsConfiguredPrefix() {
         assertEquals(
-                "Grant it: etcdctl role add etcd-agent; etcdctl role grant-permission etcd-agent --prefix=true readwrite"
-                        + " /ours/; etcdctl user add watchman; etcdctl user grant-role watchman etcd-agent",
+                "To grant access, run: etcdctl role add etcd-agent; etcdctl role grant-permission etcd-agent --prefix=true readwrite"
+                        + " /custom/; etcdctl user add monitor; etcdctl user grant-role monitor etcd-agent",
                 CREDENTIALS.remedy(RequiredPermission.AGENT_KEYS, "etcdserver: permission denied"));
     }
 }

@@ -42,7 +42,7 @@ class EtcdFailoverTest {
         List<URI> tried = new ArrayList<>();
         EtcdException thrown = assertThrows(
                 EtcdException.class,
-                () -> failover.call(TIMEOUT, (member, deadline) -> {
+                () -> failover.call(TIMEOUT, (member, timeout) -> {
                     tried.add(member.endpoint());
                     throw failure;
                 }));
@@ -65,7 +65,7 @@ class EtcdFailoverTest {
         "NO_SPACE, 1",
     })
     void call_clusterWideErrorKind_doesNotFailOver(Kind kind, int tried) {
-        assertEquals(MEMBERS.subList(0, tried), endpointsTried(failure(kind, "for the test")));
+        assertEquals(MEMBERS.subList(0, tried), endpointsTried(failure(kind, "injected error")));
     }
 
     @ParameterizedTest
@@ -80,7 +80,7 @@ class EtcdFailoverTest {
         "mvcc: required revision is a future revision, 2",
     })
     void call_refused_failsOverOnlyForMemberSpecificErrors(String errorText, int tried) {
-        EtcdException refused = failure(Kind.REFUSED, "\"add a member\" was refused: etcdserver: " + errorText);
+        EtcdException refused = failure(Kind.REFUSED, "adding a member was refused: etcdserver: " + errorText);
         assertEquals(MEMBERS.subList(0, tried), endpointsTried(refused));
     }
 
@@ -95,6 +95,6 @@ class EtcdFailoverTest {
                 System::nanoTime,
                 () -> Optional.empty());
         EtcdException refused = assertThrows(EtcdException.class, () -> unknownCluster.get("/a", TIMEOUT));
-        assertTrue(refused.getMessage().contains("which cluster it belongs to"), refused.getMessage());
+        assertTrue(refused.getMessage().contains("cluster ID has not been determined"), refused.getMessage());
     }
 }

@@ -25,24 +25,16 @@ import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** Uses misbehaving servers. {@link TlsIT} and the tests of the health checks use a real etcd. */
+/** Tests against misbehaving servers. {@link TlsIT} and the health check tests cover a real etcd. */
 class EtcdHttpTest {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(60);
 
     @TempDir
-    private Path directory = Path.of("");
+    private Path directory;
 
     private final EtcdHttp http = new EtcdHttp(Optional.empty(), System::nanoTime);
-    private ServerSocket server = unbound();
-
-    private static ServerSocket unbound() {
-        try {
-            return new ServerSocket();
-        } catch (IOException e) {
-            throw new AssertionError(e);
-        }
-    }
+    private ServerSocket server;
 
     @BeforeEach
     void listen() throws IOException {
@@ -76,26 +68,27 @@ class EtcdHttpTest {
 
         String message = errorMessage(TIMEOUT);
 
-        assertTrue(message.contains("within its head") || message.contains("does not speak HTTP/1"), message);
+        assertTrue(
+                message.contains("incomplete response headers") || message.contains("not an HTTP/1 response"), message);
     }
 
     @Test
     void get_oversizedResponse_fails() {
         respondWith("HTTP/1.0 200 OK\r\n\r\n" + "x".repeat(3 << 20));
-        assertEquals("the answer is longer than 2097152 bytes", errorMessage(TIMEOUT));
+        assertEquals("response exceeds 2097152 bytes", errorMessage(TIMEOUT));
 
         respondWith("HTTP/1.0 200 OK\r\nX: " + "x".repeat(100_000));
-        assertTrue(errorMessage(TIMEOUT).contains("the head of the answer is longer"));
+        assertTrue(errorMessage(TIMEOUT).contains("response headers exceed"));
     }
 
-    /** Each part comes before a read timeout of the socket would expire. */
+    /** Bytes arrive often enough that SO_TIMEOUT would never expire. */
     @Test
     @Timeout(value = 60, threadMode = Timeout.ThreadMode.SEPARATE_THREAD)
     void get_slowBody_timesOut() {
         byte[] head = "HTTP/1.0 200 OK\r\n\r\n".getBytes(StandardCharsets.US_ASCII);
         trickle(head);
 
-        assertEquals("no answer within 500 ms", errorMessage(Duration.ofMillis(500)));
+        assertEquals("timed out after 500 ms", errorMessage(Duration.ofMillis(500)));
     }
 
     @Test
@@ -105,18 +98,18 @@ class EtcdHttpTest {
         assertDoesNotThrow(() -> http.probe(url(), "/x", Duration.ofSeconds(10)));
     }
 
-    /** One TLS record takes many reads, and the socket's read timeout starts again with each of them. */
+    /** A single TLS record takes many reads, each of which would restart SO_TIMEOUT. */
     @Test
     @Timeout(value = 60, threadMode = Timeout.ThreadMode.SEPARATE_THREAD)
     void get_slowTlsRecord_timesOut() throws Exception {
-        byte[] handshakeOf16Kib = {22, 3, 3, 64, 0};
+        byte[] recordHeaderFor16Kib = {22, 3, 3, 64, 0};
         TlsFiles files = new TlsFiles(TestCertificates.create(directory).ca(), Optional.empty(), Optional.empty());
         EtcdHttp tlsClient = new EtcdHttp(Optional.of(new ClientTls(files, System::nanoTime)), System::nanoTime);
-        trickle(handshakeOf16Kib);
+        trickle(recordHeaderFor16Kib);
 
         IOException e = assertThrows(IOException.class, () -> tlsClient.get(httpsUrl(), "/x", Duration.ofMillis(500)));
 
-        assertEquals("no answer within 500 ms", e.getMessage());
+        assertEquals("timed out after 500 ms", e.getMessage());
     }
 
     private void trickle(byte[] prefix) {

@@ -18,8 +18,8 @@ import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
 
 /**
- * Uses a fake member that announces the end of the connection. An etcd that stops does so, too, with a GOAWAY frame
- * (RFC 9113, section 6.8). It then waits a second for clients that stay; the fake one waits longer than any test.
+ * Tests against a fake member that sends GOAWAY (RFC 9113, section 6.8), as a stopping etcd does. etcd then waits one
+ * second for clients to disconnect; the fake waits indefinitely.
  */
 final class GoAwayTest {
 
@@ -29,8 +29,8 @@ final class GoAwayTest {
     private static final String SETTINGS = "000000 04 00 00000000";
 
     /**
-     * The response on stream 3, the first one that gRPC uses: {@code :status: 200}, {@code content-type:
-     * application/grpc}, {@code grpc-status: 12} (no such method).
+     * The response on stream 3, the first that gRPC uses: {@code :status: 200}, {@code content-type: application/grpc},
+     * {@code grpc-status: 12} (UNIMPLEMENTED).
      */
     private static final String RESPONSE = "000024 01 05 00000003 88 0f10 10 6170706c69636174696f6e2f67727063"
             + "00 0b 677270632d737461747573 02 3132";
@@ -51,7 +51,7 @@ final class GoAwayTest {
         }
     }
 
-    /** Returns when the client has closed the connection. */
+    /** Blocks until the client closes the connection. */
     private static void respondOnceAndGoAway(ServerSocket member) {
         try (Socket client = member.accept()) {
             client.setSoTimeout((int) TIMEOUT.toMillis());

@@ -13,7 +13,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
-/** Uses the texts of etcd's errors (api/v3rpc/rpctypes/error.go). Most of these errors cannot be provoked in a test. */
+/** Uses the error strings from etcd's api/v3rpc/rpctypes/error.go, most of which are hard to trigger for real. */
 class GrpcErrorMapperTest {
 
     private static final Duration TIMEOUT = Duration.ofMillis(1500);
@@ -22,7 +22,10 @@ class GrpcErrorMapperTest {
 
     private EtcdException map(Status status) {
         return mapper.map(
-                "get a", Credentials.RequiredPermission.AGENT_KEYS, Optional.of(TIMEOUT), status.asRuntimeException());
+                "read of a",
+                Credentials.RequiredPermission.AGENT_KEYS,
+                Optional.of(TIMEOUT),
+                status.asRuntimeException());
     }
 
     @ParameterizedTest
@@ -66,13 +69,13 @@ class GrpcErrorMapperTest {
     void map_transportError_isNeverRefused(Status.Code code, Kind kind) {
         assertEquals(
                 kind,
-                map(Status.fromCode(code).withDescription("transport says no")).kind());
+                map(Status.fromCode(code).withDescription("transport error")).kind());
     }
 
     @Test
     void map_timeout_reportsActionAndDuration() {
         assertEquals(
-                "http://127.0.0.1:2379: no answer to \"get a\" within 1500 ms",
+                "read of a timed out after 1500 ms (http://127.0.0.1:2379)",
                 map(Status.DEADLINE_EXCEEDED.withDescription("context timed out"))
                         .getMessage());
     }
@@ -82,42 +85,41 @@ class GrpcErrorMapperTest {
         Status status = Status.UNAVAILABLE
                 .withDescription("io exception")
                 .withCause(new ConnectException("finishConnect(..) failed: Connection refused: /127.0.0.1:2379"));
-        assertEquals(
-                "http://127.0.0.1:2379: \"get a\" failed: connection refused; nothing listens there",
-                map(status).getMessage());
+        assertEquals("connection refused (http://127.0.0.1:2379)", map(status).getMessage());
     }
 
-    /** An etcd without TLS just closes the connection after a TLS handshake; other servers send an answer. */
+    /** A plaintext etcd just closes the connection on a TLS handshake, but other servers respond. */
     @Test
     void map_nonTlsResponse_suggestsHttp() {
         Status status = Status.UNAVAILABLE.withCause(new NotSslRecordException("not an SSL/TLS record: 48545450"));
         assertEquals(
-                "http://127.0.0.1:2379: \"get a\" failed: it does not speak TLS; should the URL begin with http://?",
+                "server does not use TLS; try an http:// URL (http://127.0.0.1:2379)",
                 map(status).getMessage());
     }
 
     /**
-     * A watch from the current revision is compacted only if it lags behind by the whole history, which cannot be
-     * provoked in a test.
+     * A watch from the current revision is compacted only if it falls behind by the entire history, which an
+     * integration test cannot trigger.
      */
     @Test
     void mapWatchCanceled_reportsReason() {
-        EtcdException compacted = mapper.mapWatchCanceled("watch a", Credentials.RequiredPermission.AGENT_KEYS, 7, "");
+        EtcdException compacted =
+                mapper.mapWatchCanceled("watch on a", Credentials.RequiredPermission.AGENT_KEYS, 7, "");
         assertEquals(Kind.COMPACTED, compacted.kind());
         assertEquals(
-                "http://127.0.0.1:2379: \"watch a\" was given up by etcd: compacted up to revision 7",
+                "watch on a was canceled by etcd: compacted up to revision 7 (http://127.0.0.1:2379)",
                 compacted.getMessage());
         assertEquals(
                 Kind.PERMISSION_DENIED,
                 mapper.mapWatchCanceled(
-                                "watch a",
+                                "watch on a",
                                 Credentials.RequiredPermission.AGENT_KEYS,
                                 0,
                                 "etcdserver: permission denied")
                         .kind());
         assertEquals(
-                "http://127.0.0.1:2379: \"watch a\" was given up by etcd: no reason given",
-                mapper.mapWatchCanceled("watch a", Credentials.RequiredPermission.AGENT_KEYS, 0, "")
+                "watch on a was canceled by etcd (http://127.0.0.1:2379)",
+                mapper.mapWatchCanceled("watch on a", Credentials.RequiredPermission.AGENT_KEYS, 0, "")
                         .getMessage());
     }
 }

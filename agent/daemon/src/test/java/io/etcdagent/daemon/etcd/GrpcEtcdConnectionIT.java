@@ -20,9 +20,7 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
 
-/**
- * Makes calls to a real etcd. {@code SimulatedEtcdIT} compares keys, transactions and leases in thousands of cases.
- */
+/** Tests against a real etcd. {@code SimulatedEtcdIT} covers keys, transactions and leases in depth. */
 @ExtendWith(SharedClusterExtension.class)
 class GrpcEtcdConnectionIT {
 
@@ -68,7 +66,7 @@ class GrpcEtcdConnectionIT {
     @Test
     void status_allMembersReportSameLeader() throws EtcdException {
         MemberId leader = Await.until(
-                        "all members know the one that leads",
+                        "all members report the current leader",
                         TIMEOUT,
                         this::reportedLeaders,
                         leaders -> leaders.size() == 1
@@ -90,7 +88,7 @@ class GrpcEtcdConnectionIT {
         }
     }
 
-    /** The members learn about a new leader one after the other. */
+    /** Members learn of a new leader at different times. */
     private Set<MemberId> reportedLeaders() throws EtcdException {
         Set<MemberId> leaders = new HashSet<>();
         for (EtcdProcess member : cluster.members()) {
@@ -109,7 +107,7 @@ class GrpcEtcdConnectionIT {
         assertEquals(Kind.REFUSED, errorKind(() -> connections.to(leader).moveLeader(new MemberId(0xdeadL), TIMEOUT)));
         connections.to(leader).moveLeader(target, TIMEOUT);
         Await.until(
-                "the next leads",
+                "leadership is transferred",
                 TIMEOUT,
                 () -> connections.to(leader).status(TIMEOUT).leader(),
                 target::equals);
@@ -173,7 +171,7 @@ class GrpcEtcdConnectionIT {
 
     private KvHash awaitHash(EtcdProcess member, long revision) {
         return Await.until(
-                member + " has got so far",
+                member + " reaches revision " + revision,
                 TIMEOUT,
                 () -> connections.to(member).hashKv(revision, TIMEOUT),
                 ignored -> true);
@@ -185,8 +183,8 @@ class GrpcEtcdConnectionIT {
         EtcdException e = assertThrows(EtcdException.class, () -> connection().commit(duplicatePut, TIMEOUT));
         assertEquals(Kind.REFUSED, e.kind());
         assertEquals(
-                connection().endpoint()
-                        + ": \"commit a transaction\" was refused: etcdserver: duplicate key given in txn request",
+                "transaction was refused: etcdserver: duplicate key given in txn request ("
+                        + connection().endpoint() + ")",
                 e.getMessage());
     }
 }

@@ -26,16 +26,16 @@ class MembershipIT {
         void run() throws EtcdException;
     }
 
-    /** The error with which etcd refuses a call (api/v3rpc/rpctypes/error.go). */
+    /** Returns etcd's error text for a refused call (api/v3rpc/rpctypes/error.go). */
     private static String errorText(Call call) {
         EtcdException e = assertThrows(EtcdException.class, call::run);
         assertTrue(Set.of(Kind.REFUSED, Kind.NOT_FOUND).contains(e.kind()), e.getMessage());
-        return e.getMessage().replaceFirst(".*etcdserver: ", "");
+        return e.getMessage().replaceFirst(".*etcdserver: (.*) \\(http.*\\)", "$1");
     }
 
     @Test
     void learner_isAddedPromotedAndRemoved() throws EtcdException {
-        // By default etcd removes no voter before the members have been connected for five seconds.
+        // By default, etcd refuses to remove a voter until the members have been connected for five seconds.
         try (LocalCluster cluster = LocalCluster.plain(1, List.of("--strict-reconfig-check=false"));
                 TestConnections connections = TestConnections.plain()) {
             EtcdConnection connection = connections.to(cluster.member(0));
@@ -50,8 +50,9 @@ class MembershipIT {
             assertEquals(
                     "can only promote a learner member which is in sync with leader",
                     errorText(() -> connection.promoteMember(learner, TIMEOUT)));
+            // Member IDs are derived from the time in seconds, so the first attempts fail with a duplicate ID instead.
             Await.until(
-                    "etcd, in another second, makes up another id for the same URL",
+                    "etcd rejects the duplicate peer URL",
                     TIMEOUT,
                     () -> errorText(() -> connection.addMember(List.of(joining.peerUrl()), true, TIMEOUT)),
                     "Peer URLs already exists"::equals);
@@ -64,7 +65,7 @@ class MembershipIT {
                     "the learner is in sync",
                     TIMEOUT.multipliedBy(2),
                     () -> connection.promoteMember(learner, TIMEOUT),
-                    list -> true);
+                    ignored -> true);
             assertEquals(2, promoted.voters().size());
             assertEquals(
                     "can only promote a learner member", errorText(() -> connection.promoteMember(learner, TIMEOUT)));

@@ -7,7 +7,7 @@ import io.grpc.netty.NettyChannelBuilder;
 import java.net.URI;
 import java.util.concurrent.TimeUnit;
 
-/** Calls that tests need, and that the agent's own connection does not offer. */
+/** gRPC calls that tests need but {@link EtcdConnection} does not offer. */
 public final class RawStubs implements AutoCloseable {
 
     private final ManagedChannel channel;
@@ -18,7 +18,7 @@ public final class RawStubs implements AutoCloseable {
                 .build();
     }
 
-    /** Raises an alarm, as a member does for itself. */
+    /** Activates an alarm. */
     public void raise(Alarm alarm) {
         AlarmRequest request = AlarmRequest.newBuilder()
                 .setAction(AlarmRequest.AlarmAction.ACTIVATE)

@@ -7,7 +7,7 @@ import java.util.List;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.atomic.AtomicInteger;
 
-/** Records what a watch reports. */
+/** Records the callbacks of a watch. */
 final class RecordingWatchListener implements WatchListener {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(10);
@@ -44,15 +44,15 @@ final class RecordingWatchListener implements WatchListener {
     }
 
     void awaitStart() {
-        Await.until("the watch is in place", TIMEOUT, starts::get, count -> count == 1);
+        Await.until("the watch is established", TIMEOUT, starts::get, count -> count == 1);
     }
 
     void awaitChanges(int count) {
-        Await.until("so many changes are told", TIMEOUT, changes::get, actual -> actual == count);
+        Await.until(count + " changes are reported", TIMEOUT, changes::get, actual -> actual == count);
     }
 
     EtcdException awaitError(Duration timeout) {
-        return Await.until("the watch ends", timeout, this::errors, actual -> !actual.isEmpty())
+        return Await.until("the watch fails", timeout, this::errors, actual -> !actual.isEmpty())
                 .get(0);
     }
 }

@@ -19,7 +19,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
-/** Responses that the etcd in these tests does not send on demand. */
+/** Covers responses that are hard to obtain from a real etcd. */
 class ResponseParsingTest {
 
     @Test
@@ -42,7 +42,7 @@ class ResponseParsingTest {
         assertEquals(new KvHash(0xffff_ffffL, 3, 5), KvHash.of(5, response));
     }
 
-    /** Since 3.4, an applied index of 0 means that it is not known. */
+    /** Since 3.4, an applied index of 0 means unknown. */
     @ParameterizedTest
     @CsvSource({"3.3.25, 0, 17", "3.4.23, 0, 0", "3.30.1, 0, 0", "3.5.16, 16, 16"})
     void appliedIndex_beforeEtcd34_isRaftIndex(String version, long reportedIndex, long expectedIndex) {
@@ -54,7 +54,7 @@ class ResponseParsingTest {
         assertEquals(expectedIndex, MemberStatus.of(status).raftAppliedIndex());
     }
 
-    /** Before 3.4 they do not report alarms. */
+    /** Before 3.4, the status does not include alarms. */
     @ParameterizedTest
     @CsvSource({"3.3.25, '', false", "3.4.23, '', true", "3.4.23, 'memberID:1 alarm:NOSPACE ', false"})
     void isKnownAlarmFree_requiresEtcd34AndNoErrors(String version, String error, boolean alarmFree) {

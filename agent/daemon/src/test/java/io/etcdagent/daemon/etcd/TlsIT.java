@@ -61,7 +61,7 @@ class TlsIT {
         return cluster.certificates().ca();
     }
 
-    /** The message of a call that must fail because of its connection. */
+    /** Asserts that a status request fails as unreachable, and returns the error message. */
     private static String unreachableMessage(TestConnections testConnections, URI endpoint) {
         try (TestConnections connections = testConnections) {
             EtcdException e = assertThrows(
@@ -79,21 +79,21 @@ class TlsIT {
     void status_serverSignedByOtherCa_fails() throws Exception {
         Path otherCa = TestCertificates.create(directory).ca();
         assertContains(
-                "its TLS certificate is not signed by an authority in the CA file",
+                "server certificate is not signed by a CA in the CA file",
                 unreachableMessage(TestConnections.tls(files(otherCa, client)), member.clientUrl()));
     }
 
     @Test
     void status_expiredOrMismatchedServerCertificate_fails() throws Exception {
         String address = "IP:" + member.clientUrl().getHost();
-        // etcd reads its certificate again for each handshake.
+        // etcd reloads its certificate for each handshake.
         cluster.certificates().issueExpired(member.name(), List.of(address));
         assertContains(
-                "its TLS certificate has expired",
+                "server certificate has expired",
                 unreachableMessage(TestConnections.tls(files(ca(), client)), member.clientUrl()));
         cluster.certificates().issue(member.name(), List.of("DNS:elsewhere", "IP:127.9.9.9"));
         assertContains(
-                "its TLS certificate is for another name",
+                "server certificate does not match the host name",
                 unreachableMessage(TestConnections.tls(files(ca(), client)), member.clientUrl()));
         IOException refused = assertThrows(IOException.class, () -> metrics(files(ca(), client)));
         assertContains(member.clientUrl().getHost(), String.valueOf(refused.getMessage()));
@@ -103,17 +103,17 @@ class TlsIT {
     @Test
     void status_missingOrExpiredClientCertificate_isRejected() throws Exception {
         TlsFiles noCertificate = new TlsFiles(ca(), Optional.empty(), Optional.empty());
-        TlsFiles expired = files(ca(), cluster.certificates().issueExpired("late", List.of("DNS:late")));
+        TlsFiles expired = files(ca(), cluster.certificates().issueExpired("expired", List.of("DNS:expired")));
         for (TlsFiles refused : List.of(noCertificate, expired)) {
             assertContains(
-                    "it refused our TLS client certificate",
+                    "server rejected the client certificate",
                     unreachableMessage(TestConnections.tls(refused), member.clientUrl()));
         }
         assertThrows(IOException.class, () -> metrics(noCertificate));
         assertEquals(200, metrics(files(ca(), client)).status());
     }
 
-    /** Reads etcd's metrics, which it serves over HTTP. */
+    /** Fetches /metrics over HTTPS. */
     private static EtcdHttp.Response metrics(TlsFiles files) throws IOException {
         return new EtcdHttp(Optional.of(new ClientTls(files, System::nanoTime)), System::nanoTime)
                 .get(member.clientUrl(), "/metrics", TIMEOUT);
@@ -139,7 +139,7 @@ class TlsIT {
             statusAfterReloadInterval(connections);
             assertEquals(Optional.empty(), tls.error());
 
-            // etcd reads its own certificate again for each handshake, but its trusted CAs only when it starts.
+            // etcd reloads its certificate for each handshake, but loads its trusted CAs only at startup.
             List<String> names = List.of("IP:" + member.clientUrl().getHost());
             TestCertificates renewed = TestCertificates.create(directory.resolve("renewed"));
             IssuedCertificate server = renewed.issue(member.name(), names);
@@ -160,7 +160,7 @@ class TlsIT {
         Files.move(temporary, file, StandardCopyOption.ATOMIC_MOVE);
     }
 
-    /** Makes a call at a time when the files are due to be checked again. */
+    /** Advances the clock past the reload check interval, then makes a call. */
     private void statusAfterReloadInterval(TestConnections connections) throws EtcdException {
         clock.addAndGet(Duration.ofSeconds(2).toNanos());
         connections.to(member).status(TIMEOUT);
@@ -169,14 +169,14 @@ class TlsIT {
     @Test
     void status_httpToTlsMember_reportsProtocolMismatch() {
         URI plain = URI.create("http://" + member.clientUrl().getAuthority());
-        assertContains("it stopped, or it does not speak http", unreachableMessage(TestConnections.plain(), plain));
+        assertContains("etcd stopped or does not serve http", unreachableMessage(TestConnections.plain(), plain));
     }
 
     @Test
     void status_httpsToPlainMember_reportsProtocolMismatch(LocalCluster plain) throws Exception {
         URI https = URI.create("https://" + plain.member(0).clientUrl().getAuthority());
         assertContains(
-                "it stopped, or it does not speak https",
+                "etcd stopped or does not serve https",
                 unreachableMessage(TestConnections.tls(files(ca(), client)), https));
     }
 
@@ -184,11 +184,10 @@ class TlsIT {
     void status_unsupportedEndpoint_reportsReason() {
         Map<String, String> reasons = Map.of(
                 "https://127.0.0.1:2379", "no certificate authority is configured",
-                "ftp://127.0.0.1:1", "it is neither http nor https",
-                "http://127.0.0.1", "it is not of the form https://host:port",
-                "unix:///run/etcd.sock", "it is not of the form https://host:port");
+                "ftp://127.0.0.1:1", "unsupported URL scheme: expected http or https",
+                "http://127.0.0.1", "invalid endpoint: expected https://host:port",
+                "unix:///run/etcd.sock", "invalid endpoint: expected https://host:port");
         reasons.forEach((endpoint, reason) -> assertEquals(
-                endpoint + ": \"status\" failed: " + reason,
-                unreachableMessage(TestConnections.plain(), URI.create(endpoint))));
+                reason + " (" + endpoint + ")", unreachableMessage(TestConnections.plain(), URI.create(endpoint))));
     }
 }

@@ -25,14 +25,14 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
 
-/** Uses members that are frozen, down, or without a quorum. */
+/** Tests against members that are frozen, down, or have lost quorum. */
 @ExtendWith(DisruptibleClusterExtension.class)
 class UnresponsiveMemberIT {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(10);
     private static final Duration SHORT_TIMEOUT = Duration.ofMillis(100);
 
-    /** Longer than any call with a deadline in this class can take, even on a busy machine. */
+    /** A generous upper bound for a call that times out, even on a busy machine. */
     private static final Duration MAX_CALL_DURATION = Duration.ofSeconds(30);
 
     private LocalCluster cluster;
@@ -55,7 +55,7 @@ class UnresponsiveMemberIT {
 
     @Test
     void allCalls_frozenMember_timeOut() throws EtcdException {
-        // When the member continues, it may still carry out these calls, so no other test may use it.
+        // Use a private cluster: the member may still apply these calls if it is resumed.
         try (LocalCluster single = LocalCluster.plain(1)) {
             EtcdConnection connection = connections.to(single.member(0));
             LeaseId lease = connection.grantLease(Duration.ofSeconds(60), TIMEOUT);
@@ -92,7 +92,8 @@ class UnresponsiveMemberIT {
             EtcdException e = assertThrows(EtcdException.class, () -> call.run(connection), name);
             Duration elapsed = Duration.ofNanos(System.nanoTime() - startNanos);
             assertEquals(Kind.TIMEOUT, e.kind(), name);
-            assertTrue(elapsed.compareTo(SHORT_TIMEOUT.minusMillis(20)) >= 0, name + " gave up after " + elapsed);
+            assertTrue(
+                    elapsed.compareTo(SHORT_TIMEOUT.minusMillis(20)) >= 0, name + " timed out after only " + elapsed);
             assertTrue(elapsed.compareTo(MAX_CALL_DURATION) < 0, name + " took " + elapsed);
         });
     }
@@ -111,21 +112,17 @@ class UnresponsiveMemberIT {
                 current -> current.leader().isNone());
         assertTrue(status.errors().contains("etcdserver: no leader"), status.toString());
         assertEquals(membersBefore, connection.members(TIMEOUT));
-        // At the start of the election, which nobody can win, a read may fail because the leader changed.
-        Await.until(
-                "a read is not answered",
-                TIMEOUT,
-                () -> readErrorKind(connection, SHORT_TIMEOUT),
-                Kind.TIMEOUT::equals);
+        // At the start of the election, a read may fail with "leader changed" instead.
+        Await.until("a read times out", TIMEOUT, () -> readErrorKind(connection, SHORT_TIMEOUT), Kind.TIMEOUT::equals);
 
-        // After some seconds etcd gives up a read by itself, and returns Unavailable.
+        // Without cancellation, etcd would time out the read itself after a few seconds and return Unavailable.
         String rangeLabel = "grpc_method=\"Range\"";
         String unavailableLabel = "grpc_code=\"Unavailable\"," + rangeLabel;
         double unavailableBefore = survivor.metric("grpc_server_handled_total", unavailableLabel);
         // Long enough to reach the server on a busy machine.
         assertEquals(Kind.TIMEOUT, readErrorKind(connection, Duration.ofSeconds(1)));
         Await.until(
-                "every read has ended at the server",
+                "the server has finished all reads",
                 TIMEOUT,
                 () -> survivor.metric("grpc_server_started_total", rangeLabel)
                         == survivor.metric("grpc_server_handled_total", rangeLabel));
@@ -143,7 +140,7 @@ class UnresponsiveMemberIT {
         EtcdConnection connection = connections.to(member);
         connection.status(TIMEOUT);
         member.kill();
-        // Enough failed attempts to let gRPC's back-off grow to more than two seconds.
+        // Fail long enough for gRPC's backoff to exceed two seconds.
         long outageStartNanos = System.nanoTime();
         Await.until("three seconds of failed calls", TIMEOUT, () -> {
             EtcdException e = assertThrows(EtcdException.class, () -> connection.status(TIMEOUT));
@@ -151,16 +148,15 @@ class UnresponsiveMemberIT {
             return System.nanoTime() - outageStartNanos > Duration.ofSeconds(3).toNanos();
         });
         member.start();
-        // etcd serves its metrics and its health a little earlier than its clients.
-        Await.until("etcd serves", TIMEOUT, () -> member.isHealthy() && isListening(member));
-        // A connection attempt that gRPC started before etcd listened may still be running, and then makes the next
-        // call fail.
+        // etcd serves /health slightly before it accepts client connections.
+        Await.until("etcd accepts connections", TIMEOUT, () -> member.isHealthy() && isListening(member));
+        // A connection attempt from before etcd was listening may still be in flight and fail the next call.
         AtomicInteger calls = new AtomicInteger();
-        Await.until("a call is answered", TIMEOUT, () -> {
+        Await.until("a call succeeds", TIMEOUT, () -> {
             calls.incrementAndGet();
             return connection.status(TIMEOUT) != null;
         });
-        assertTrue(calls.get() < 10, calls + " calls, each of which should have dialled");
+        assertTrue(calls.get() < 10, calls + " calls were needed, but each should have reconnected");
     }
 
     @Test
@@ -190,7 +186,7 @@ class UnresponsiveMemberIT {
         });
         Thread caller = new Thread(call);
         caller.start();
-        Await.until("the call waits", TIMEOUT, () -> caller.getState() == Thread.State.WAITING);
+        Await.until("the call blocks", TIMEOUT, () -> caller.getState() == Thread.State.WAITING);
         caller.interrupt();
         assertTrue(call.get(MAX_CALL_DURATION.toMillis(), TimeUnit.MILLISECONDS));
     }

@@ -76,8 +76,7 @@ class WatchIT {
         awaitWatchers(member, 1);
         watch.close();
         awaitWatchers(member, 0);
-        // Written through this member, which has applied the change when it answers. Otherwise the second watch could
-        // see it, too.
+        // Write through the same member, so that the change is applied before the second watch starts.
         connections.to(member).commit(Transaction.begin().put(PREFIX + "a", "x"), TIMEOUT);
         RecordingWatchListener secondListener = new RecordingWatchListener();
         connections.to(member).watch(PREFIX, secondListener);
@@ -97,7 +96,8 @@ class WatchIT {
         EtcdException error = listener.awaitError(TIMEOUT);
         assertEquals(Kind.UNREACHABLE, error.kind());
         assertTrue(
-                error.getMessage().startsWith(member.clientUrl() + ": \"watch keys under /watched/\" failed: it "),
+                error.getMessage().startsWith("connection closed: ")
+                        && error.getMessage().endsWith(" (" + member.clientUrl() + ")"),
                 error.getMessage());
 
         RecordingWatchListener nextListener = new RecordingWatchListener();
@@ -116,7 +116,7 @@ class WatchIT {
         assertTrue(error.getMessage().contains("no leader"), error.getMessage());
     }
 
-    /** gRPC probes a silent connection after ten seconds, and no sooner. */
+    /** gRPC sends the first keepalive ping after ten seconds. */
     @Tag("long")
     @Test
     void watch_frozenMember_failsWithin30Seconds() {
