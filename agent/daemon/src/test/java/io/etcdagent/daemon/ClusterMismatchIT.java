@@ -41,7 +41,7 @@ final class ClusterMismatchIT {
                     "the agent has tried to register",
                     TIMEOUT,
                     registryLog::lines,
-                    lines -> lines.toString().contains("it belongs to cluster"));
+                    lines -> lines.toString().contains("cluster ID mismatch"));
             assertEquals(List.of(), new Etcdctl(agent.endpoint()).keys("/etcd-agent/"));
 
             agent.client().acceptRollback(new AcceptRollbackRequest("recreated", false));

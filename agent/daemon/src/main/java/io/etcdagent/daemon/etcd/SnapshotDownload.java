@@ -59,11 +59,10 @@ record SnapshotDownload(GrpcErrorMapper errors, Deadline deadline, Duration idle
             if (e.getStatus().getCode() != Status.Code.DEADLINE_EXCEEDED) {
                 throw e;
             }
-            String message = "snapshot timed out after " + bytes + " bytes";
-            if (!deadline.isExpired()) {
-                message += ": no data was received for " + GrpcErrorMapper.formatDuration(idleTimeout);
-            }
-            throw errors.exception(Kind.TIMEOUT, message, e);
+            String reason = deadline.isExpired()
+                    ? "total time limit exceeded"
+                    : "no data was received for " + GrpcErrorMapper.formatDuration(idleTimeout);
+            throw errors.exception(Kind.TIMEOUT, "snapshot timed out after " + bytes + " bytes: " + reason, e);
         } finally {
             // A no-op if the call has completed.
             call.cancel("download aborted", null);

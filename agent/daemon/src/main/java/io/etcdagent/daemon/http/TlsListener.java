@@ -158,11 +158,7 @@ public final class TlsListener implements AutoCloseable {
         this.limits = limits;
         this.address = NetUtil.toSocketAddressString(settings.address());
         this.files = new FileReloader<>(
-                "The TLS listener's files",
-                settings.files().all(),
-                () -> ServerTls.read(settings.files()),
-                log,
-                time::nanos);
+                "TLS listener files", settings.files().all(), () -> ServerTls.read(settings.files()), log, time::nanos);
         this.time = time;
         this.pollLoop = new Loop("remote-checks", this::poll, time);
         this.eventLoops = new MultiThreadIoEventLoopGroup(

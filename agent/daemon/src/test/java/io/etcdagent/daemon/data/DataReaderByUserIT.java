@@ -87,10 +87,10 @@ class DataReaderByUserIT {
     void restrictedUser_deniedRead_namesMissingPermission() throws Exception {
         runAs("agent", reader -> {
             assertEquals(List.of("/app/a"), keyNames(reader, "/app/"));
-            assertDenied("with a role that agent has", () -> keyNames(reader, "/other/"));
-            assertDenied("with a role that agent has", () -> keyNames(reader, ""));
+            assertDenied("etcd user agent needs read permission", () -> keyNames(reader, "/other/"));
+            assertDenied("etcd user agent needs read permission", () -> keyNames(reader, ""));
             assertDenied(
-                    "with a role that agent has",
+                    "etcd user agent needs read permission",
                     () -> reader.watch(new WatchQuery("/other/".getBytes(UTF_8), 0, 0), new RecordingOutput()));
             assertDenied("user grant-role agent root", reader::users);
             assertDenied("user grant-role agent root", reader::roles);

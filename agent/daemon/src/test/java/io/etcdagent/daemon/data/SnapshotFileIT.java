@@ -224,7 +224,7 @@ class SnapshotFileIT {
     @Test
     void take_memberStalls_timesOut() throws IOException {
         assertTimesOut("no data was received for 1 s", TIMEOUT, Duration.ofSeconds(1));
-        assertTimesOut("it took too long", Duration.ofSeconds(1), IDLE_TIMEOUT);
+        assertTimesOut("total time limit exceeded", Duration.ofSeconds(1), IDLE_TIMEOUT);
     }
 
     private void assertTimesOut(String expectedMessage, Duration timeout, Duration idleTimeout) throws IOException {

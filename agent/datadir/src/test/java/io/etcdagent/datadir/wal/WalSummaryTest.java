@@ -118,7 +118,7 @@ final class WalSummaryTest {
         assertEquals(List.of(), corruptions(running));
         assertEquals(
                 boundaries.get(boundaries.size() - 2).longValue(), running.end().offset());
-        assertEquals(List.of("CHECKSUM CUTS_OFF"), corruptions(summary()));
+        assertEquals(List.of("CHECKSUM TRUNCATE"), corruptions(summary()));
     }
 
     @Test
@@ -127,7 +127,7 @@ final class WalSummaryTest {
         wal.put(2, 1, "b").save(PADDING_BYTES);
 
         WalSummary summary = summary();
-        assertEquals(List.of("SEGMENT_MISSING REFUSES"), corruptions(summary));
+        assertEquals(List.of("SEGMENT_MISSING REFUSE"), corruptions(summary));
         assertFalse(summary.startable());
         assertEquals(1, summary.entries().orElseThrow().lastIndex());
         assertEquals(List.of(1L), entryIndexes());
@@ -142,14 +142,14 @@ final class WalSummaryTest {
         Files.write(first, Arrays.copyOf(Files.readAllBytes(first), boundaries.get(boundaries.size() - 2)));
 
         WalSummary summary = summary();
-        assertEquals(List.of("CHAIN REFUSES"), corruptions(summary));
+        assertEquals(List.of("CHAIN REFUSE"), corruptions(summary));
         assertEquals(1, summary.entries().orElseThrow().lastIndex());
     }
 
     @Test
     void summary_gapInEntries_requiresSnapshot() throws IOException {
         wal.put(1, 1, "a").snapshot(4, 1).put(5, 1, "b").state(1, 0, 5).save(PADDING_BYTES);
-        assertEquals(List.of("NO_START REFUSES"), corruptions(summary()));
+        assertEquals(List.of("MISSING_START REFUSE"), corruptions(summary()));
 
         Files.write(snapshots.resolve(snapshotName(4)), WalWriter.snapshotFile(4, 1));
         assertEquals(List.of(), corruptions(summary()));
@@ -159,7 +159,7 @@ final class WalSummaryTest {
     @Test
     void summary_committedEntriesMissing_isReported() throws IOException {
         wal.put(1, 1, "a").state(1, 0, 9).save(PADDING_BYTES);
-        assertEquals(List.of("COMMIT_BEYOND_END REFUSES"), corruptions(summary()));
+        assertEquals(List.of("COMMIT_BEYOND_END REFUSE"), corruptions(summary()));
     }
 
     /** The checksums then continue from the last one in the lost segment. */
@@ -167,9 +167,9 @@ final class WalSummaryTest {
     void summary_firstSegmentPurged_requiresValidSnapshot() throws IOException {
         wal.put(1, 1, "a").cut(2).put(2, 1, "b").snapshot(2, 1).state(1, 0, 2).save(PADDING_BYTES);
         Files.delete(directory.resolve(FIRST_SEGMENT));
-        assertEquals(List.of("NO_START REFUSES"), corruptions(summary()));
+        assertEquals(List.of("MISSING_START REFUSE"), corruptions(summary()));
         Files.write(snapshots.resolve(snapshotName(2)), new byte[9]);
-        assertEquals(List.of("SNAPSHOT PASSES_OVER", "NO_START REFUSES"), corruptions(summary()));
+        assertEquals(List.of("SNAPSHOT SKIP", "MISSING_START REFUSE"), corruptions(summary()));
         Files.write(snapshots.resolve(snapshotName(2)), WalWriter.snapshotFile(2, 1));
         assertEquals(List.of(), corruptions(summary()));
     }
@@ -196,7 +196,7 @@ final class WalSummaryTest {
 
         WalSummary summary = summary();
         assertEquals(Optional.of(snapshotName(2)), summary.startSnapshot());
-        assertEquals(List.of("SNAPSHOT PASSES_OVER"), corruptions(summary));
+        assertEquals(List.of("SNAPSHOT SKIP"), corruptions(summary));
         assertTrue(summary.startable());
     }
 
@@ -217,14 +217,14 @@ final class WalSummaryTest {
     @Test
     void summary_conflictingMetadata_isReported() throws IOException {
         wal.put(1, 1, "a").raw(1, new byte[] {8, 1, 16, 2}).put(2, 1, "b").save(PADDING_BYTES);
-        assertEquals(List.of("METADATA REFUSES"), corruptions(summary()));
+        assertEquals(List.of("METADATA REFUSE"), corruptions(summary()));
         assertEquals(List.of(1L), entryIndexes());
     }
 
     @Test
     void summary_unknownRecordType_isReported() throws IOException {
         wal.put(1, 1, "a").raw(9, new byte[] {8, 1}).put(2, 1, "b").save(PADDING_BYTES);
-        assertEquals(List.of("MALFORMED REFUSES"), corruptions(summary()));
+        assertEquals(List.of("MALFORMED REFUSE"), corruptions(summary()));
     }
 
     @ParameterizedTest
@@ -245,7 +245,7 @@ final class WalSummaryTest {
         Files.write(wal.file(), file);
 
         WalSummary torn = summary();
-        assertEquals(List.of("CHECKSUM CUTS_OFF"), corruptions(torn));
+        assertEquals(List.of("CHECKSUM TRUNCATE"), corruptions(torn));
         assertEquals(record, torn.end().offset());
         assertTrue(torn.startable());
 
@@ -253,7 +253,7 @@ final class WalSummaryTest {
         Path next = directory.resolve("0000000000000001-0000000000000004.wal");
         Files.write(next, Files.readAllBytes(wal.file()));
         WalSummary corrupt = summary();
-        assertEquals(List.of("CHECKSUM REFUSES"), corruptions(corrupt));
+        assertEquals(List.of("CHECKSUM REFUSE"), corruptions(corrupt));
         assertFalse(corrupt.startable());
     }
 
@@ -279,7 +279,7 @@ final class WalSummaryTest {
         file[file.length - 10] = 5;
         Files.write(wal.file(), file);
         WalSummary summary = summary();
-        assertEquals(List.of("AFTER_END CUTS_OFF"), corruptions(summary));
+        assertEquals(List.of("TRAILING_DATA TRUNCATE"), corruptions(summary));
         assertEquals(file.length - 10, summary.corruptions().get(0).offset());
     }
 
