@@ -139,7 +139,7 @@ scenario_rolling_reboot_under_load() {
     local before
     expected_down=("${cluster_hosts[@]}")
     assert exits_with 2 ctl host1 restart --reboot && assert output_contains 'run as root: install' && assert for_each_host install_reboot_hook &&
-        assert exits_with 0 ctl host1 restart --reboot --if-required && assert output_contains 'needs no reboot' || return 1
+        assert exits_with 0 ctl host1 restart --reboot --if-required && assert output_contains 'no reboot is required' || return 1
     before=$(boot_ids)
     assert exits_with 0 ctl host1 rolling-restart -y --reboot --detach --settle 0 --reason 'new kernel' && assert for_each_host complete_reboot &&
         assert await 120 rollout_is host1 succeeded && assert for_each_host remove_reboot_hook || return 1

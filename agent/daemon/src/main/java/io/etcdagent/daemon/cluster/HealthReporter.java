@@ -283,7 +283,8 @@ public final class HealthReporter {
         if (unit.isActive()) {
             return Optional.empty();
         }
-        String history = unit.restartSummary().isEmpty() ? "" : "; " + unit.restartSummary();
+        String history =
+                unit.describeRestarts().map(description -> "; " + description).orElse("");
 
         return Optional.of(node.unitName() + " is " + unit.describe() + ", result " + unit.result() + history
                 + "; see: " + node.manualCommands().log());

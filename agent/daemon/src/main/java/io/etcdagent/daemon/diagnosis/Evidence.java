@@ -378,7 +378,9 @@ record Evidence(
                 + observation
                         .unit()
                         .map(state -> " is " + state.describe() + ", result " + state.result()
-                                + (state.restartSummary().isEmpty() ? "" : "; " + state.restartSummary()))
+                                + state.describeRestarts()
+                                        .map(description -> "; " + description)
+                                        .orElse(""))
                         .orElseGet(() -> " is in a state that could not be read: "
                                 + observation.unitFailure().orElse("no reason was given"))
                 + ".";

@@ -171,7 +171,8 @@ public final class StartGates {
             return fail(StopGates.unitUnread(context), remedy);
         }
         UnitState unit = context.unit().get();
-        String history = unit.restartSummary().isEmpty() ? "." : "; " + unit.restartSummary() + ".";
+        String history =
+                unit.describeRestarts().map(description -> "; " + description).orElse("") + ".";
         String state = "The etcd unit is " + unit.describe();
         return unit.isActive()
                 ? pass(state + history)

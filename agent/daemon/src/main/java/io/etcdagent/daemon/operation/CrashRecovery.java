@@ -459,7 +459,7 @@ final class CrashRecovery {
                 defragmented
                         ? left.node().label() + " has been unhealthy since its defragmentation began (operation "
                                 + left.record().get().disruption().operation() + "): " + Gate.summary(failed)
-                                + "; its disruption record stays until it is healthy; if an operator has stopped etcd, "
+                                + "; its disruption record stays until it is healthy; if an operator has stopped etcd, start it manually: "
                                 + deps.unit().manualCommands().start()
                         : left.node().label() + " is not healthy yet: " + Gate.summary(failed));
     }

@@ -116,7 +116,7 @@ public record DisruptionUnlocker(Dependencies deps, Operations operations) {
             throw refused(unhealthy.get() + "; no other member may be stopped until it is healthy; "
                     + (disruption.leavesEtcdRunning()
                             ? "wait until it answers again; if its etcd is down, this agent did not stop it and does"
-                                    + " not start it; "
+                                    + " not start it; start it manually: "
                                     + deps.unit().manualCommands().start()
                             : "start it first: etcd-agentctl start"));
         }

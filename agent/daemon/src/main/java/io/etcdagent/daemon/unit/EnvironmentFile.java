@@ -11,11 +11,12 @@ import java.util.Map;
 import java.util.regex.Pattern;
 
 /**
- * Parses a file of variables as systemd parses an {@code EnvironmentFile=} (systemd.exec(5)), so that the agent sees
- * the same settings as etcd. Comments start with {@code #} or {@code ;}. A backslash at the end of a line joins it with
- * the next one. Quotes of both kinds count only at the start of a value. Nothing is expanded. The last assignment wins.
- * A line that does not assign to a valid name is ignored. Unlike systemd, this class does not guess the end of an
- * unclosed quote, but fails.
+ * Reads and writes systemd's {@code EnvironmentFile=} format (systemd.exec(5)), so that the agent sees the same
+ * settings as etcd.
+ *
+ * <p>Comments start with {@code #} or {@code ;}. A trailing backslash continues the line. Quotes are recognized only at
+ * the start of a value, variables are not expanded, the last assignment wins, and invalid lines are ignored. Unlike in
+ * systemd, an unterminated quote is an error.
  */
 public final class EnvironmentFile {
 
@@ -34,9 +35,9 @@ public final class EnvironmentFile {
     }
 
     /**
-     * The variables in a file, in file order.
+     * Returns the variables in file order.
      *
-     * @throws IOException if the file cannot be read or is malformed; the message names the file and the line
+     * @throws IOException if the file is unreadable or malformed; the message includes the file and line
      */
     public static Map<String, String> read(Path file) throws IOException {
         try {
@@ -47,29 +48,29 @@ public final class EnvironmentFile {
     }
 
     /**
-     * The text of a file from which systemd and {@link #read} get exactly these variables, in this order.
+     * Formats variables so that systemd and {@link #read} parse them back unchanged and in order.
      *
-     * @throws UnitException if a value has control characters or is not valid text: systemd would ignore the line, and
-     *     etcd would start without it
+     * @throws UnitException if a value contains control characters or invalid Unicode, in which case systemd would
+     *     ignore the line and start etcd without it
      */
     static String format(Map<String, String> variables) throws UnitException {
-        StringBuilder format = new StringBuilder();
+        StringBuilder output = new StringBuilder();
         for (Map.Entry<String, String> variable : variables.entrySet()) {
             String name = variable.getKey();
             String value = variable.getValue();
             if (value.codePoints().anyMatch(Character::isISOControl)
                     || !StandardCharsets.UTF_8.newEncoder().canEncode(value)) {
-                throw new UnitException("the value for " + name + " has characters that are not allowed: "
-                        + value.replaceAll("\\p{Cntrl}", "?"));
+                throw new UnitException(
+                        "invalid characters in the value of " + name + ": " + value.replaceAll("\\p{Cntrl}", "?"));
             }
-            format.append(name).append("=\"");
-            format.append(value.replaceAll("[\"\\\\`$]", "\\\\$0")).append("\"\n");
+            output.append(name).append("=\"");
+            output.append(value.replaceAll("[\"\\\\`$]", "\\\\$0")).append("\"\n");
         }
-        return format.toString();
+        return output.toString();
     }
 
     private Map<String, String> parse() throws IOException {
-        Map<String, String> parse = new LinkedHashMap<>();
+        Map<String, String> variables = new LinkedHashMap<>();
         skip(BLANKS + LINE_ENDS);
         while (position < content.length()) {
             if (isAtAnyOf("#;")) {
@@ -83,16 +84,16 @@ public final class EnvironmentFile {
                 if (consume('=')) {
                     String value = readValue();
                     if (NAME_PATTERN.matcher(name).matches()) {
-                        parse.put(name, value);
+                        variables.put(name, value);
                     }
                 }
             }
             skip(BLANKS + LINE_ENDS);
         }
-        return Collections.unmodifiableMap(parse);
+        return Collections.unmodifiableMap(variables);
     }
 
-    /** A value: any number of quoted parts, followed by an unquoted rest. */
+    /** Reads any number of quoted parts, followed by an optional unquoted part. */
     private String readValue() throws IOException {
         StringBuilder value = new StringBuilder();
         skip(BLANKS);
@@ -128,15 +129,12 @@ public final class EnvironmentFile {
     private char nextInQuotes(int quoteStart) throws IOException {
         if (position >= content.length()) {
             long line = content.substring(0, quoteStart + 1).lines().count();
-            throw new IOException(file + ", line " + line + ": a quote is opened and never closed");
+            throw new IOException(file + ", line " + line + ": unterminated quote");
         }
         return content.charAt(position++);
     }
 
-    /**
-     * The unquoted rest of the line, and of the next line after a backslash. Blanks at the end are dropped unless
-     * escaped.
-     */
+    /** Reads to the end of the line, including continuation lines. Unescaped trailing blanks are dropped. */
     private String readUnquoted() {
         StringBuilder value = new StringBuilder();
         int trimmedLength = 0;

@@ -4,55 +4,52 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 
-/**
- * The unit that runs etcd on this node. Every method asks the supervisor anew and has a deadline of its own; nothing is
- * cached.
- */
+/** Controls the local etcd service. Each method queries the service manager with its own timeout; nothing is cached. */
 public interface EtcdUnit {
 
-    /** The unit's name as an operator knows it. */
+    /** Returns the unit name, such as {@code etcd.service}. */
     String name();
 
-    /** What to do about it without the agent, for messages to operators. */
+    /** Returns the commands with which an operator can manage the unit without the agent. */
     ManualCommands manualCommands();
 
-    /** What the unit is doing now. */
+    /** Returns the current state of the unit. */
     UnitState state() throws UnitException;
 
     /**
-     * Stops etcd and returns when no process of it is left.
+     * Stops etcd and waits until all its processes have exited.
      *
-     * @throws UnitException also if a process is left after the deadline
+     * @throws UnitException if the stop fails or a process remains after the timeout
      */
     void stop(Duration timeout) throws UnitException;
 
     /**
-     * Asks for etcd to be started and returns at once: a member without a quorum may never get ready, so the caller
-     * watches {@link #state}. No effect if etcd runs. Clears an earlier failure that would forbid the start.
+     * Starts etcd without waiting, after resetting a failed unit. A member without a quorum may never become ready, so
+     * callers poll {@link #state}. Does nothing if etcd is running.
      */
     void start() throws UnitException;
 
-    /** The newest lines that etcd logged, oldest first; empty if there are none. */
+    /** Returns the last lines of etcd's log, oldest first. */
     List<String> logTail(int maxLines) throws UnitException;
 
-    /** The newest lines of the newest run, oldest first; the run may have ended. */
+    /** Returns the last log lines of the latest invocation, oldest first, even if it has exited. */
     List<String> invocationLog(int maxLines) throws UnitException;
 
     /**
-     * The newest lines of one run, oldest first, and of no other run; empty if that run's log is not known.
+     * Returns the last log lines of one invocation, oldest first, or an empty list if its log is unavailable.
      *
-     * @param invocationId the id from {@link UnitState#invocationId}
+     * @param invocationId the ID from {@link UnitState#invocationId}
      */
     List<String> invocationLog(String invocationId, int maxLines) throws UnitException;
 
-    /** The files that determine how etcd is started, as far as they are known: unit, settings and program. */
+    /** Returns the known files that affect how etcd starts: unit files, configuration and the binary. */
     default List<Path> settingsFiles() throws UnitException {
         return List.of();
     }
 
-    /** The timer that starts etcd if this agent dies and does not come back. */
+    /** Returns the timer that starts etcd if the agent dies. */
     RescueTimer rescueTimer();
 
-    /** How etcd joins a cluster at its next start. */
+    /** Returns the overrides that make etcd join an existing cluster on its next start. */
     JoinSettings joinSettings();
 }

@@ -11,46 +11,45 @@ import java.util.Map;
 import java.util.Optional;
 
 /**
- * A file of variables that override those of etcd's unit at every start from now on, so that a member without data
- * joins its cluster again. They survive a reboot: a machine that boots after the data was moved aside must not start an
- * empty etcd that founds a cluster of its own.
+ * An environment file that overrides the settings of etcd's unit, so that a member without data rejoins its cluster.
+ * The file survives reboots: a host that reboots after its data was moved aside must not bootstrap a new, empty
+ * cluster.
  *
- * <p>Under systemd a drop-in adds the file to etcd's unit as an {@code EnvironmentFile=}. systemd reads it as root. So
- * it is in a directory that belongs to root, where etcd's user can write to the file but cannot replace it.
+ * <p>A drop-in adds the file to etcd's unit as an {@code EnvironmentFile=}. Because systemd reads it as root, it lives
+ * in a root-owned directory, where etcd's user can write to it but not replace it.
  */
 public final class JoinSettings {
 
-    /** The file that etcd-agent-adapt creates. It is on a disk, unlike /run, and outside the agent's own directory. */
+    /** Created by etcd-agent-adapt, on persistent storage and outside the agent's state directory. */
     public static final Path FILE = Path.of("/var/lib/etcd-agent-join/etcd.env");
 
-    /** The other settings of etcd's unit. */
+    /** Checks the rest of the configuration of etcd's unit. */
     public interface UnitSettings {
 
-        /** Why the unit's settings would keep etcd from using the file, for operators; empty if they would not. */
+        /** Returns the reason why the unit would ignore the join settings, or empty if it would apply them. */
         Optional<String> blocker() throws UnitException;
     }
 
     private final AtomicFile file;
     private final UnitSettings unit;
 
-    /** @param path an existing file, which the agent only overwrites */
+    /** Creates an instance for an existing file, which is only ever overwritten in place. */
     public JoinSettings(Path path, UnitSettings unit) {
         this.file = new AtomicFile(path);
         this.unit = unit;
     }
 
     /**
-     * The variables with which an etcd without data joins a cluster that already lists it as a member. The empty ones
-     * switch off settings of the unit, because etcd ignores an empty variable (pkg/flags/flag.go):
-     * {@code force-new-cluster}, and discovery, which etcd does not accept together with a list of members
-     * (embed/config.go, {@code ErrConflictBootstrapFlags}).
+     * Returns the variables with which an etcd without data joins a cluster that already lists it as a member. etcd
+     * ignores empty variables (pkg/flags/flag.go), so the empty values disable {@code force-new-cluster} and discovery.
+     * Discovery conflicts with an initial cluster (embed/config.go, {@code ErrConflictBootstrapFlags}).
      *
-     * @param initialCluster all members as etcd lists them, {@code name=url,…}; this member under its own name
+     * @param initialCluster all members as {@code name=url,…}, with the local member under its configured name
      */
     public static Map<String, String> variables(String initialCluster) {
         Map<String, String> variables = new LinkedHashMap<>();
-        // Always first, so that it is at the same place in each version of the file. So an interrupted overwrite never
-        // loses it, and no new cluster is founded.
+        // Must come first. At a fixed offset, it survives an interrupted overwrite, so etcd can never bootstrap a new
+        // cluster.
         variables.put("ETCD_INITIAL_CLUSTER_STATE", "existing");
         variables.put("ETCD_INITIAL_CLUSTER", initialCluster);
         variables.put("ETCD_DISCOVERY", "");
@@ -60,24 +59,23 @@ public final class JoinSettings {
     }
 
     /**
-     * Why etcd would ignore these settings if it were started now, and what to do about it, for operators; empty if it
-     * would use them. Changes nothing.
+     * Returns the reason why etcd would ignore the join settings, with a remedy, or empty if it would apply them. Has
+     * no side effects.
      *
-     * @throws UnitException if that is not known
+     * @throws UnitException if that cannot be determined
      */
     public Optional<String> blocker() throws UnitException {
         return Files.isRegularFile(file.path(), LinkOption.NOFOLLOW_LINKS) && Files.isWritable(file.path())
                 ? unit.blocker()
-                : Optional.of(file.path()
-                        + ", which tells etcd how to join, does not exist or cannot be written. Run as root:"
+                : Optional.of("the join settings file " + file.path() + " is missing or not writable. Run as root:"
                         + " /usr/lib/etcd-agent/etcd-agent-adapt && systemctl restart etcd-agent");
     }
 
     /**
-     * Replaces the settings by the {@link #variables} for this cluster; durable when it returns. A crash meanwhile can
-     * leave any part of them. So do this while etcd still has its data: with data, etcd ignores all of them.
+     * Durably writes the {@link #variables} for a cluster. The write is not atomic, so call this while etcd still has
+     * its data and therefore ignores these settings.
      *
-     * @throws UnitException if they were not written completely, or if a name has control characters
+     * @throws UnitException if the write fails or a name contains control characters
      */
     public void write(String initialCluster) throws UnitException {
         Map<String, String> expected = variables(initialCluster);
@@ -85,32 +83,31 @@ public final class JoinSettings {
         try {
             file.overwrite(text);
             if (!readVariables().equals(expected)) {
-                throw new IOException("its content is not what was written");
+                throw new IOException("content differs after writing");
             }
         } catch (IOException e) {
-            throw new UnitException("the settings for joining cannot be written to " + file.path() + ": " + e, e);
+            throw new UnitException("cannot write the join settings to " + file.path() + ": " + e, e);
         }
     }
 
-    /** Whether this file tells etcd to join at its next start. False if this user may not read it. */
+    /** Returns whether the file makes etcd join on its next start. Returns false if it is unreadable. */
     public static boolean isConfigured(Path file) throws IOException {
         return Files.isReadable(file)
                 && "existing".equals(EnvironmentFile.read(file).get("ETCD_INITIAL_CLUSTER_STATE"));
     }
 
-    /** The variables that etcd would get if it were started now. */
     Map<String, String> readVariables() throws IOException {
         return Files.exists(file.path()) ? EnvironmentFile.read(file.path()) : Map.of();
     }
 
-    /** Removes the settings, and the rest of an interrupted write; durable when it returns. */
+    /** Durably clears the file, including the remains of an interrupted write. */
     public void clear() throws UnitException {
         try {
-            if (file.read().filter(text -> !text.isEmpty()).isPresent()) {
+            if (!file.read().orElse("").isEmpty()) {
                 file.overwrite("");
             }
         } catch (IOException e) {
-            throw new UnitException("the settings for joining cannot be removed from " + file.path() + ": " + e, e);
+            throw new UnitException("cannot clear the join settings in " + file.path() + ": " + e, e);
         }
     }
 }

@@ -9,7 +9,7 @@ import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
 import java.util.List;
 
-/** Reads the end of a log file, however long the file is. */
+/** Reads the last lines of a log file of any size. */
 public final class LogTail {
 
     private static final int BYTES_PER_LINE = 1 << 10;
@@ -19,8 +19,8 @@ public final class LogTail {
     private LogTail() {}
 
     /**
-     * The newest lines, oldest first; none if there is no file. There are fewer than requested if they are longer than
-     * 1 KiB on average, or than 4 MiB together.
+     * Returns the last lines, oldest first, or an empty list if the file does not exist. May return fewer than {@code
+     * maxLines} if they average more than 1 KiB or total more than 4 MiB.
      */
     public static List<String> read(Path file, int maxLines) throws IOException {
         try (FileChannel channel = FileChannel.open(file, StandardOpenOption.READ)) {
@@ -28,12 +28,12 @@ public final class LogTail {
             long readLimit = Math.min(MAX_BYTES, Math.max(MIN_BYTES, (long) BYTES_PER_LINE * maxLines));
             ByteBuffer tail = ByteBuffer.allocate((int) Math.min(size, readLimit));
             while (tail.hasRemaining() && channel.read(tail, size - tail.remaining()) >= 0) {
-                // Read until the buffer is full, or the file was truncated meanwhile.
+                // Read until the buffer is full, or until EOF if the file was truncated concurrently.
             }
             List<String> lines = new String(tail.array(), 0, tail.position(), StandardCharsets.UTF_8)
                     .lines()
                     .toList();
-            // The text before the first line break may be the end of a longer line.
+            // The first line may be partial.
             int firstCompleteLine = size > readLimit && lines.size() > 1 ? 1 : 0;
             return List.copyOf(lines.subList(Math.max(firstCompleteLine, lines.size() - maxLines), lines.size()));
         } catch (NoSuchFileException e) {

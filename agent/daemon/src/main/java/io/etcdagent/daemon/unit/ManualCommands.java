@@ -1,25 +1,25 @@
 package io.etcdagent.daemon.unit;
 
 /**
- * How an operator inspects and starts the unit on this node without the agent.
+ * The commands that messages suggest for managing etcd without the agent.
  *
- * @param unit its name in a command of systemctl
- * @param status the command that shows what the unit is doing
- * @param log the command that shows etcd's last log lines
- * @param settings the command that shows how etcd is started
- * @param start how to start etcd, as the end of a sentence
- * @param stop the command that stops etcd, whatever state the cluster is in
+ * @param unit the unit name
+ * @param status shows the state of the unit
+ * @param log shows the last lines of etcd's log
+ * @param settings shows the unit's configuration
+ * @param start starts etcd
+ * @param stop stops etcd without any safety checks
  */
 public record ManualCommands(String unit, String status, String log, String settings, String start, String stop) {
 
-    /** For a service of systemd. */
+    /** Returns the commands for a systemd service. */
     public static ManualCommands systemd(String unit) {
         return new ManualCommands(
                 unit,
                 "systemctl status " + unit,
                 "journalctl -u " + unit + " -n 50",
                 "systemctl cat " + unit,
-                "start it by hand: systemctl start " + unit,
+                "systemctl start " + unit,
                 "systemctl stop " + unit);
     }
 }

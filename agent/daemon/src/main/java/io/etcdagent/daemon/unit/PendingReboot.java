@@ -12,26 +12,26 @@ import java.util.List;
 import java.util.Optional;
 
 /**
- * Finds out whether this host needs a reboot.
+ * Detects whether the host needs a reboot.
  *
- * @param root the root of the file system
+ * @param root the file system root
  */
 record PendingReboot(Path root) {
 
-    /** Why the host needs no reboot; empty if it needs one. */
+    /** Returns the reason why no reboot is needed, or empty if one is. */
     Optional<String> skipReason() throws UnitException {
         try {
             return Files.exists(root.resolve("run/reboot-required")) || hasNewKernel() || isKernelOutdated()
                     ? Optional.empty()
-                    : Optional.of("this host needs no reboot: there is no /run/reboot-required, no kernel was installed"
-                            + " in /boot since it booted, and needrestart, if installed, reports no newer kernel");
+                    : Optional.of("no reboot is required: /run/reboot-required does not exist, and neither /boot nor"
+                            + " needrestart (if installed) shows a new kernel");
         } catch (IOException e) {
-            throw new UnitException("it is not known whether this host needs a reboot: " + e, e);
+            throw new UnitException("cannot determine whether a reboot is required: " + e, e);
         }
     }
 
     /**
-     * Whether a kernel was installed since the host booted. The time counts and not the name, because an updated kernel
+     * Returns whether a kernel was installed since boot. Compares times rather than names, because an updated kernel
      * often has the same name as the running one.
      */
     private boolean hasNewKernel() throws IOException {
@@ -43,11 +43,10 @@ record PendingReboot(Path root) {
         try (DirectoryStream<Path> kernels = Files.newDirectoryStream(boot, "vmlinu*")) {
             for (Path kernel : kernels) {
                 if (Files.isSymbolicLink(kernel)) {
-                    // It points to a kernel that is checked itself, or that was removed.
+                    // The target is either checked separately or has been removed.
                     continue;
                 }
-                // The modification time would not do: for files from a package it is the time when the package was
-                // built.
+                // Use ctime: the mtime of a packaged file is the build time of the package.
                 FileTime installTime = (FileTime) Files.getAttribute(kernel, "unix:ctime");
                 if (installTime.toInstant().isAfter(bootTime)) {
                     return true;
@@ -58,8 +57,8 @@ record PendingReboot(Path root) {
     }
 
     /**
-     * Whether needrestart(1) is installed and reports a newer kernel than the running one. Without {@code -k} it would
-     * check only processes, because the agent is not root.
+     * Returns whether needrestart(1) is installed and reports a newer kernel. {@code -k} is required: without it,
+     * needrestart checks only processes when not run as root.
      */
     private boolean isKernelOutdated() throws IOException {
         Path needrestart = root.resolve("usr/sbin/needrestart");
@@ -69,18 +68,18 @@ record PendingReboot(Path root) {
         Command command = new Command(List.of(needrestart.toString(), "-b", "-k"), Duration.ofSeconds(10));
         Command.Result result = command.run();
         if (!result.succeeded()) {
-            throw new IOException(command + " ended with exit status " + result.exitStatus());
+            throw new IOException(command + " exited with status " + result.exitStatus());
         }
-        // README.batch.md of needrestart: 2 is an upgrade with the same version, 3 one with a newer version.
+        // needrestart's README.batch.md: 2 is an ABI-compatible upgrade, 3 a version upgrade.
         return result.stdout().lines().anyMatch(line -> line.matches("NEEDRESTART-KSTA: [23]"));
     }
 
-    /** The time of the last boot, by the same clock as the times of files (proc_stat(5)). */
+    /** Returns the boot time on the wall clock, which file timestamps also use (proc_stat(5)). */
     private Instant bootTime() throws IOException {
         return Files.readAllLines(root.resolve("proc/stat")).stream()
                 .filter(line -> line.startsWith("btime "))
                 .map(line -> Instant.ofEpochSecond(Long.parseLong(line.substring(6))))
                 .findFirst()
-                .orElseThrow(() -> new IOException("/proc/stat does not tell when it booted"));
+                .orElseThrow(() -> new IOException("no btime in /proc/stat"));
     }
 }

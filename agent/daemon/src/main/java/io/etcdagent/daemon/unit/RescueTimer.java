@@ -1,24 +1,24 @@
 package io.etcdagent.daemon.unit;
 
 /**
- * Starts etcd some minutes after it was last armed, unless it is disarmed. It works without this agent, so etcd comes
- * back even if the agent dies after it has stopped etcd.
+ * A dead man's switch that starts etcd a few minutes after it was last armed. It runs independently of the agent, so
+ * etcd is restarted even if the agent dies after stopping it.
  */
 public interface RescueTimer {
 
-    /** Arms it. If it is armed already, its time begins again. */
+    /** Arms the timer, or resets it if it is already armed. */
     void arm() throws UnitException;
 
     /**
-     * Fails unless it is armed.
+     * Verifies that the timer is armed.
      *
-     * @throws UnitException if it is not, or if that is not known
+     * @throws UnitException if it is not armed, or its state cannot be read
      */
     void requireArmed() throws UnitException;
 
-    /** Disarms it; no effect on one that is not armed. */
+    /** Disarms the timer. Does nothing if it is not armed. */
     void disarm() throws UnitException;
 
-    /** Says in one sentence what starts etcd if the agent dies. */
+    /** Returns a one-sentence description for operators. */
     String description();
 }

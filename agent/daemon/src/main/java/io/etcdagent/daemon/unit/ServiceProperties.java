@@ -11,43 +11,40 @@ import java.util.List;
 import java.util.Map;
 import java.util.stream.Stream;
 
-/**
- * The state of a systemd service at one moment: the properties that {@code systemctl show} prints
- * (org.freedesktop.systemd1(5)).
- */
+/** A snapshot of the properties of a service, as printed by {@code systemctl show} (org.freedesktop.systemd1(5)). */
 record ServiceProperties(UnitName unit, Map<String, String> values) {
 
-    /** The control groups, which list the processes of each service (cgroups(7)). */
+    /** The cgroup file system (cgroups(7)). */
     static final Path CONTROL_GROUPS = Path.of("/sys/fs/cgroup");
 
-    /** The directories for control groups of version 2, of version 1, and of both side by side. */
+    /** The subdirectories for cgroup v2, v1 and hybrid mode. */
     private static final List<String> HIERARCHIES = List.of("", "systemd", "unified");
 
     static ServiceProperties read(Systemctl systemctl, UnitName unit, List<String> names) throws UnitException {
         try {
             return new ServiceProperties(unit, systemctl.show(unit, names));
         } catch (SystemdException e) {
-            throw new UnitException("the state of " + unit + " is not known: " + e.getMessage(), e);
+            throw new UnitException("cannot read the state of " + unit + ": " + e.getMessage(), e);
         }
     }
 
     String get(String name) throws UnitException {
         String value = values.get(name);
         if (value == null) {
-            throw new UnitException("'systemctl show " + unit + "' does not show " + name
-                    + "; this agent needs systemd 239 or newer, and the unit must be a service");
+            throw new UnitException(
+                    unit + " has no property " + name + " (a service unit and systemd 239 or later are required)");
         }
         return value;
     }
 
     /**
-     * Whether a process of the service is left. systemd may call a service inactive or failed although it has
-     * processes: after a SIGKILL without effect, and with KillMode=process. Such a service is not down.
+     * Returns whether the service's cgroup contains any process. An inactive or failed service can still have
+     * processes, after an ineffective SIGKILL or with KillMode=process.
      *
-     * @param controlGroups {@link #CONTROL_GROUPS}
+     * @param controlGroups the cgroup mount point, normally {@link #CONTROL_GROUPS}
      */
     boolean hasProcesses(Path controlGroups) throws UnitException {
-        // Starts with a slash; empty if the service has no control group.
+        // An absolute path, or empty if the service has no cgroup.
         String name = get("ControlGroup");
         if (name.isEmpty()) {
             return false;
@@ -61,9 +58,9 @@ record ServiceProperties(UnitName unit, Map<String, String> values) {
                     }
                 }
             } catch (IOException | UncheckedIOException e) {
-                // systemd removes the group when its last process ends, even while it is being read.
+                // systemd removes the cgroup when its last process exits, possibly during the walk.
                 if (!Files.notExists(group)) {
-                    throw new UnitException("the control group " + group + " cannot be read: " + e.getMessage(), e);
+                    throw new UnitException("cannot read cgroup " + group + ": " + e.getMessage(), e);
                 }
             }
         }

@@ -105,7 +105,7 @@ public final class SystemdHooks implements Hooks {
         }
         String loadState;
         try {
-            loadState = systemctl.show(unit(name), List.of("LoadState")).getOrDefault("LoadState", "nothing");
+            loadState = systemctl.show(unit(name), List.of("LoadState")).getOrDefault("LoadState", "unknown");
             if (isReboot && !isEtcdEnabled()) {
                 // The rescue timer does not survive a reboot.
                 return Optional.of(etcdUnit + " is not enabled, so only the agent would start it after the reboot."
@@ -118,7 +118,7 @@ public final class SystemdHooks implements Hooks {
             case "loaded" -> Optional.empty();
             case "not-found" ->
                 Optional.of("template unit " + type.templateName()
-                        + " not found. Install it from the etcd-agent package," + " then run: systemctl daemon-reload");
+                        + " not found. Install it from the etcd-agent package, then run: systemctl daemon-reload");
             default ->
                 Optional.of("systemd cannot load " + unit(name) + " (" + loadState + "). See: systemctl status "
                         + unit(name));

@@ -7,7 +7,7 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 
-/** The rescue timer of the package, {@code etcd-agent-rescue.timer}. systemd runs it, so it works without the agent. */
+/** Controls {@code etcd-agent-rescue.timer}. */
 final class SystemdRescueTimer implements RescueTimer {
 
     private static final Duration STOP_TIMEOUT = Duration.ofSeconds(10);
@@ -24,14 +24,14 @@ final class SystemdRescueTimer implements RescueTimer {
         this.systemctl = systemctl;
     }
 
-    /** Restarts the timer, so that its time begins again: a start has no effect on a timer that is waiting. */
+    /** Restarts the timer, because starting a timer that is already waiting does not reset it. */
     @Override
     public void arm() throws UnitException {
         try {
             requireStartsEtcd(systemctl.show(service, List.of("ExecStart")).getOrDefault("ExecStart", ""));
             systemctl.restart(timer);
         } catch (SystemdException e) {
-            throw new UnitException("the rescue timer cannot be armed: " + e.getMessage(), e);
+            throw new UnitException("cannot arm the rescue timer: " + e.getMessage(), e);
         }
         requireArmed();
     }
@@ -42,19 +42,19 @@ final class SystemdRescueTimer implements RescueTimer {
         try {
             timerState = systemctl.show(timer, List.of("ActiveState", "SubState"));
         } catch (SystemdException e) {
-            throw new UnitException("it is not known whether the rescue timer is armed: " + e.getMessage(), e);
+            throw new UnitException("cannot read the state of the rescue timer: " + e.getMessage(), e);
         }
         if (!"waiting".equals(timerState.get("SubState"))) {
-            throw new UnitException("the rescue timer " + timer + " was armed but is not waiting: it is " + timerState
-                    + "; 'systemctl status " + timer + "' says why");
+            throw new UnitException("the rescue timer is not armed: " + timer + " is " + timerState.get("ActiveState")
+                    + " (" + timerState.get("SubState") + "). See: systemctl status " + timer);
         }
     }
 
-    /** Refuses a timer that would not start the unit that is about to be stopped. */
+    /** Verifies that the timer's service starts the unit that is about to be stopped. */
     private void requireStartsEtcd(String execStart) throws UnitException {
         if (!execStart.contains("start --no-block " + etcdUnit + " ")) {
             throw new UnitException("the rescue timer would not start " + etcdUnit + ": " + service
-                    + " is not installed, or starts another unit; 'systemctl cat " + service + "' shows it");
+                    + " is missing or starts a different unit. See: systemctl cat " + service);
         }
     }
 
@@ -66,19 +66,19 @@ final class SystemdRescueTimer implements RescueTimer {
             serviceState = systemctl.show(service, List.of("ActiveState"));
         } catch (SystemdException e) {
             throw new UnitException(
-                    "the rescue timer cannot be disarmed, and starts " + etcdUnit + " when it elapses: "
+                    "cannot disarm the rescue timer, which will start " + etcdUnit + " when it elapses: "
                             + e.getMessage(),
                     e);
         }
-        // The service is a oneshot, so its state is activating for as long as its commands run (systemd.service(5)).
+        // A oneshot service is "activating" while its commands run (systemd.service(5)).
         if ("activating".equals(serviceState.get("ActiveState"))) {
             throw new UnitException("the rescue timer has just elapsed, and " + service + " is starting " + etcdUnit
-                    + "; try again when it has finished");
+                    + ". Retry when it has finished");
         }
     }
 
     @Override
     public String description() {
-        return timer + " starts " + etcdUnit + " 5 minutes (unless changed) after the agent last armed it";
+        return timer + " starts " + etcdUnit + " 5 minutes (by default) after the agent last armed it";
     }
 }

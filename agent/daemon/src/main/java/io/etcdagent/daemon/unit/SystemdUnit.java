@@ -21,7 +21,7 @@ import java.util.stream.Stream;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** Starts, stops and watches etcd as a service of systemd. */
+/** Controls etcd as a systemd service. */
 public final class SystemdUnit implements EtcdUnit {
 
     private static final Logger log = LoggerFactory.getLogger(SystemdUnit.class);
@@ -39,21 +39,17 @@ public final class SystemdUnit implements EtcdUnit {
             "StateChangeTimestamp",
             "ControlGroup");
 
-    /** The format that systemctl prints in English and UTC. Seconds since 1970 would need systemd 247. */
+    /** systemctl's timestamp format in the C locale and UTC. Unix timestamps would require systemd 247. */
     private static final DateTimeFormatter TIMESTAMP = DateTimeFormatter.ofPattern(
                     "EEE yyyy-MM-dd HH:mm:ss 'UTC'", Locale.ENGLISH)
             .withZone(ZoneOffset.UTC);
 
-    /**
-     * The message with which systemd announces a start. Together with the next pattern it covers systemd's messages
-     * about a unit that do not begin with the unit's name (src/core/job.c).
-     */
     private static final Pattern STARTING = Pattern.compile("Starting .*\\.\\.\\.");
+    private static final Pattern STARTED = Pattern.compile("Started .*\\.");
 
+    /** systemd's messages about a unit that are not prefixed with the unit name (src/core/job.c). */
     private static final Pattern SYSTEMD_MESSAGE =
             Pattern.compile("(?:Starting|Started|Stopped|Stopping|Failed to start) .*\\.");
-
-    private static final Pattern STARTED = Pattern.compile("Started .*\\.");
 
     private final UnitName unit;
     private final Systemctl systemctl;
@@ -63,11 +59,10 @@ public final class SystemdUnit implements EtcdUnit {
     private final JoinSettings joinSettings;
 
     /**
-     * Makes no calls yet.
+     * Creates an instance without contacting systemd.
      *
      * @param unit the service that runs etcd
-     * @param timer the rescue timer, which starts that service if the agent dies
-     * @param joinSettings settings that override those of the service at its next start
+     * @param timer the rescue timer for that service
      */
     public SystemdUnit(UnitName unit, UnitName timer, JoinSettings joinSettings) {
         this(
@@ -107,7 +102,7 @@ public final class SystemdUnit implements EtcdUnit {
     /**
      * {@inheritDoc}
      *
-     * @throws UnitException also if systemd could not start the unit, because it does not exist or is masked
+     * @throws UnitException also if the unit is missing, masked or cannot be loaded; see {@link UnitException#kind}
      */
     @Override
     public UnitState state() throws UnitException {
@@ -124,7 +119,7 @@ public final class SystemdUnit implements EtcdUnit {
                 hasLeftoverProcesses ? ActiveState.DEACTIVATING : activeState,
                 hasLeftoverProcesses ? "processes-left" : properties.get("SubState"),
                 Optional.of(properties.get("InvocationID")).filter(id -> !id.isEmpty()),
-                since(properties),
+                stateChangeTime(properties),
                 intProperty(properties, "MainPID"),
                 properties.get("Result"),
                 intProperty(properties, "ExecMainStatus"),
@@ -138,23 +133,19 @@ public final class SystemdUnit implements EtcdUnit {
                 throw new UnitException(
                         UnitException.Kind.NOT_FOUND,
                         "systemd has no unit " + unit
-                                + ": name the one that runs etcd here ('systemctl list-units --all' shows all)");
+                                + ". Find the unit that runs etcd with: systemctl list-units --all");
             case "masked" ->
                 throw new UnitException(
-                        UnitException.Kind.MASKED,
-                        unit + " is masked, so it could not be started: 'systemctl unmask " + unit + "' unmasks it");
+                        UnitException.Kind.MASKED, unit + " is masked. To unmask it, run: systemctl unmask " + unit);
             default ->
                 throw new UnitException(
                         UnitException.Kind.LOAD_FAILED,
-                        "systemd could not load " + unit + " (" + loadState + "): 'systemctl status " + unit
-                                + "' says why");
+                        "systemd could not load " + unit + " (" + loadState + "). See: systemctl status " + unit);
         }
     }
 
-    /**
-     * When the unit reached its state; empty if systemd has forgotten it, which can happen to a unit that does not run.
-     */
-    private static Optional<Instant> since(ServiceProperties properties) throws UnitException {
+    /** Returns empty if systemd has unloaded the inactive unit and lost the timestamp. */
+    private static Optional<Instant> stateChangeTime(ServiceProperties properties) throws UnitException {
         String time = properties.get("StateChangeTimestamp");
         try {
             return time.isEmpty() || "n/a".equals(time)
@@ -176,16 +167,14 @@ public final class SystemdUnit implements EtcdUnit {
     private static UnitException parseError(ServiceProperties properties, String name, Exception cause)
             throws UnitException {
         return new UnitException(
-                "'systemctl show " + properties.unit() + "' shows " + name + "=" + properties.get(name)
-                        + ", which this agent cannot read",
-                cause);
+                "cannot parse " + name + "=" + properties.get(name) + " of " + properties.unit(), cause);
     }
 
     /**
      * {@inheritDoc}
      *
-     * <p>The state afterwards counts, and not the result of the command: it can fail although the unit is down, and
-     * succeed although a process is left.
+     * <p>Success is determined by the resulting state. {@code systemctl stop} can fail although the unit is down, and
+     * succeed although a process remains.
      */
     @Override
     public void stop(Duration timeout) throws UnitException {
@@ -197,9 +186,8 @@ public final class SystemdUnit implements EtcdUnit {
         }
         UnitState state = state();
         if (!state.isDown()) {
-            throw new UnitException(unit + " is not stopped but "
-                    + state.activeState().wireName() + " (" + state.subState() + ", main PID "
-                    + state.mainPid() + "): " + stopOutcome);
+            throw new UnitException(
+                    unit + " is still " + state.describe() + " with main PID " + state.mainPid() + ": " + stopOutcome);
         }
     }
 
@@ -213,14 +201,14 @@ public final class SystemdUnit implements EtcdUnit {
         }
     }
 
-    /** Resets a failed unit. An error here is only logged, because the start may still succeed. */
+    /** Errors are only logged, because the start may succeed anyway. */
     private void resetIfFailed() {
         try {
             if (state().activeState() == ActiveState.FAILED) {
                 systemctl.resetFailed(unit);
             }
         } catch (UnitException | SystemdException e) {
-            log.warn("an earlier failure of {} could not be cleared: {}", unit, e.getMessage());
+            log.warn("Cannot reset the failed state of {}: {}", unit, e.getMessage());
         }
     }
 
@@ -242,12 +230,12 @@ public final class SystemdUnit implements EtcdUnit {
         }
     }
 
-    /** {@inheritDoc} Found by the run's id, so systemd's own messages about the unit are not included. */
+    /** {@inheritDoc} Excludes systemd's own messages about the unit. */
     @Override
     public List<String> invocationLog(int maxLines) throws UnitException {
         UnitState state = state();
         if (state.invocationId().isEmpty()) {
-            // systemd forgets the ID of a unit that was stopped. With Type=simple it only logs that it has started one.
+            // systemd discards the invocation ID of a stopped unit. Type=simple units log only "Started".
             List<String> tail = logTail(maxLines);
             List<String> latest = linesSinceLastStart(tail, STARTING);
             latest = latest.isEmpty() ? linesSinceLastStart(tail, STARTED) : latest;
@@ -257,14 +245,14 @@ public final class SystemdUnit implements EtcdUnit {
         if (!state.isDown()) {
             return taggedLines;
         }
-        // If a process ended at once, the journal may not know which run its lines belong to.
+        // journald may fail to attribute the lines of a short-lived process to its invocation.
         List<String> linesSinceStart = linesSinceLastStart(logTail(maxLines), STARTING);
         return linesSinceStart.size() > taggedLines.size() ? linesSinceStart : taggedLines;
     }
 
     /**
-     * The lines that the unit's programs wrote since systemd last started it; empty if systemd logs no start
-     * (Type=simple).
+     * Returns the service's output since the last line that matches the pattern, or an empty list if there is no such
+     * line (as with Type=simple).
      */
     private List<String> linesSinceLastStart(List<String> tail, Pattern startPattern) {
         int from = tail.size();
@@ -273,7 +261,7 @@ public final class SystemdUnit implements EtcdUnit {
                 from = i;
             }
         }
-        // If the journal is busy, the first lines of a program can come before systemd's message about its start.
+        // Under load, journald may store the first output lines before systemd's start message.
         while (from > 0 && from < tail.size() && !isFromSystemd(tail.get(from - 1))) {
             from--;
         }
@@ -286,7 +274,7 @@ public final class SystemdUnit implements EtcdUnit {
         return line.startsWith(unit + ": ") || SYSTEMD_MESSAGE.matcher(line).matches();
     }
 
-    /** {@inheritDoc} Includes every file that the command line names, such as a config file. */
+    /** {@inheritDoc} Includes every file named on the command line, such as a config file. */
     @Override
     public List<Path> settingsFiles() throws UnitException {
         ServiceDefinition service = readDefinition(systemctl, unit);
@@ -301,12 +289,12 @@ public final class SystemdUnit implements EtcdUnit {
                 .filter(name -> name.startsWith("/"))
                 .map(Path::of)
                 .filter(Files::isRegularFile)
-                .filter(file -> !isAgentScaffolding(file))
+                .filter(file -> !isInstalledByAgent(file))
                 .toList();
     }
 
     /**
-     * Reads how systemd starts a service.
+     * Reads the definition of a service.
      *
      * @throws UnitException if systemd cannot be queried
      */
@@ -318,8 +306,11 @@ public final class SystemdUnit implements EtcdUnit {
         }
     }
 
-    /** The agent may be installed after etcd has failed. That changes nothing for etcd, and must not hide the cause. */
-    private static boolean isAgentScaffolding(Path file) {
+    /**
+     * Installing the agent after etcd has failed adds these files. They do not affect etcd, and must not be mistaken
+     * for a configuration change.
+     */
+    private static boolean isInstalledByAgent(Path file) {
         return file.endsWith("etcd-agent.conf")
                 || (file.equals(JoinSettings.FILE) && file.toFile().length() == 0);
     }

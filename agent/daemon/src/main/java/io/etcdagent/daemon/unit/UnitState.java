@@ -5,16 +5,15 @@ import java.time.Instant;
 import java.util.Optional;
 
 /**
- * The state of a unit at one moment, in systemd's terms (systemctl(1), org.freedesktop.systemd1(5)).
+ * A snapshot of a unit's state, in systemd's terms (systemctl(1), org.freedesktop.systemd1(5)).
  *
- * @param activeState systemd's ActiveState
- * @param subState systemd's more detailed state, for instance {@code running} or {@code auto-restart}
- * @param invocationId the id of this run; each start gets a new one
- * @param since when the unit reached its state, by the wall clock, for people to read
- * @param mainPid the main process, 0 if there is none
- * @param result systemd's Result: {@code success}, {@code exit-code}, {@code signal}, {@code timeout}, ...
- * @param exitStatus exit status, or signal number, of the last main process that ended
- * @param restarts how often the supervisor has restarted the unit by itself since somebody started it
+ * @param subState the SubState, such as {@code running} or {@code auto-restart}
+ * @param invocationId the InvocationID, which changes with every start
+ * @param since the wall-clock time of the last state change, for display only
+ * @param mainPid the PID of the main process, or 0
+ * @param result the Result, such as {@code success}, {@code exit-code}, {@code signal} or {@code timeout}
+ * @param exitStatus the exit status or signal number of the last main process
+ * @param restarts the number of automatic restarts since the last explicit start
  */
 public record UnitState(
         ActiveState activeState,
@@ -34,11 +33,11 @@ public record UnitState(
         FAILED,
         ACTIVATING,
         DEACTIVATING,
-        /** A state that this agent does not know. */
+        /** A state that this version does not recognize. */
         UNKNOWN
     }
 
-    /** The state as {@code systemctl status} shows it, for instance {@code active (running)}. */
+    /** Formats the state like {@code systemctl status}, for example {@code active (running)}. */
     public String describe() {
         return activeState.wireName() + " (" + subState + ")";
     }
@@ -48,30 +47,27 @@ public record UnitState(
     }
 
     /**
-     * Whether etcd exited, and the supervisor is about to restart it. That counts as failed, whatever the exit status
-     * is: an etcd that was removed from its cluster exits with 0, is restarted, and exits again, forever.
+     * Returns whether etcd has exited and systemd is about to restart it. This counts as a failure regardless of the
+     * exit status: a removed member exits with status 0 in an endless loop.
      */
     public boolean isAutoRestarting() {
         return activeState == ActiveState.ACTIVATING && subState.startsWith("auto-restart");
     }
 
-    /**
-     * Describes the restarts since somebody started the unit, for people; empty if there were none.
-     *
-     * <p>systemd does not count how often a unit ended, but how often it restarted it.
-     */
-    public String restartSummary() {
-        String lastExit = result.equals("signal")
-                ? "the last time by signal " + exitStatus
-                : "the last time with exit status " + exitStatus;
+    /** Describes the automatic restarts since the last explicit start, or returns empty if there were none. */
+    public Optional<String> describeRestarts() {
         if (isAutoRestarting() || (restarts > 0 && !isActive())) {
-            return "it keeps exiting, " + lastExit + " (result " + result + "), and was restarted " + restarts
-                    + " times" + (exitStatus == 0 ? "; an etcd that was removed from its cluster does that, too" : "");
+            String lastExit = (result.equals("signal") ? "signal " : "status ") + exitStatus;
+            return Optional.of("etcd is in a restart loop (restarts: " + restarts + ", last exit: " + lastExit
+                    + ", result: " + result + ")" + (exitStatus == 0 ? ", which is typical of a removed member" : ""));
         }
-        return restarts > 0 ? "it has exited and been restarted " + restarts + " times since somebody started it" : "";
+        if (restarts > 0) {
+            return Optional.of("etcd was restarted automatically (restarts: " + restarts + ")");
+        }
+        return Optional.empty();
     }
 
-    /** Whether certainly no process of etcd is running. */
+    /** Returns true only if no etcd process can be running. */
     public boolean isDown() {
         return activeState == ActiveState.INACTIVE || activeState == ActiveState.FAILED;
     }

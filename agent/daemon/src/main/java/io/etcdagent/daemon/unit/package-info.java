@@ -1,7 +1,6 @@
 /**
- * The unit that runs etcd on this node. The rest of the agent sees only {@link EtcdUnit}, which {@link SystemdUnit}
- * implements. Beside it are the timer that starts etcd
- * if the agent dies ({@link RescueTimer}) and the operator's own steps while etcd is down ({@link Hooks}).
+ * Control of the local etcd service. The rest of the agent depends on the {@link EtcdUnit}, {@link RescueTimer} and
+ * {@link Hooks} interfaces; their implementations use systemd.
  */
 @NullMarked
 package io.etcdagent.daemon.unit;

@@ -148,7 +148,7 @@ class JoinCheckTest {
     void findBlocker_unreadableEnvironmentFile_blocks() throws Exception {
         Files.writeString(settings, "ETCD_NAME=\"a\n");
 
-        assertBlocked("a quote is opened and never closed. It could set how etcd joins", "/usr/bin/etcd", "");
+        assertBlocked("unterminated quote. It could set how etcd joins", "/usr/bin/etcd", "");
     }
 
     @Test

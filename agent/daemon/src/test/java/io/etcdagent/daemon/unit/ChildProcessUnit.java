@@ -105,7 +105,7 @@ public final class ChildProcessUnit implements EtcdUnit {
                 "etcd-agentctl status",
                 "tail -n 50 " + logFile,
                 "etcd-agent --check-config",
-                "restart this agent, which starts it",
+                "etcd-agentctl start",
                 "etcd-agentctl stop");
     }
 

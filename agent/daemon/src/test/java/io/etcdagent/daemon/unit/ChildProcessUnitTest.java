@@ -38,7 +38,7 @@ class ChildProcessUnitTest {
 
     @AfterEach
     void killRemainingProcesses() throws Exception {
-        Await.until("every program of this test is gone", TIMEOUT, () -> {
+        Await.until("all test processes exit", TIMEOUT, () -> {
             List<ProcessRef> remaining = program.processes();
             remaining.forEach(process -> ProcessHandle.of(process.pid()).ifPresent(ProcessHandle::destroyForcibly));
             return remaining.isEmpty();
@@ -47,7 +47,7 @@ class ChildProcessUnitTest {
 
     @Test
     void startAndStop_createNewInvocationEachTime() throws Exception {
-        Files.writeString(program.logFile(), "an earlier run\n");
+        Files.writeString(program.logFile(), "previous invocation\n");
         ChildProcessUnit unit = program.unit();
         unit.stop(TIMEOUT);
         assertEquals(ActiveState.INACTIVE, unit.state().activeState());
@@ -61,7 +61,7 @@ class ChildProcessUnitTest {
         assertEquals("success", first.result());
         assertTrue(first.since().isPresent());
         unit.start();
-        assertEquals(first, unit.state(), "it runs already");
+        assertEquals(first, unit.state(), "a second start is a no-op");
         assertEquals(1, program.processes().size());
         unit.stop(TIMEOUT);
         assertStopped(unit);
@@ -75,14 +75,14 @@ class ChildProcessUnitTest {
         restartedAgentUnit.stop(TIMEOUT);
         assertStopped(restartedAgentUnit);
 
-        assertFalse(firstLog.isEmpty() || firstLog.contains("an earlier run"), firstLog::toString);
+        assertFalse(firstLog.isEmpty() || firstLog.contains("previous invocation"), firstLog::toString);
         assertFalse(unit.invocationLog(100_000).containsAll(firstLog));
-        assertEquals("an earlier run", unit.logTail(100_000).get(0));
+        assertEquals("previous invocation", unit.logTail(100_000).get(0));
         assertTrue(unit.logTail(100_000).containsAll(firstLog));
         assertEquals(3, unit.logTail(3).size());
     }
 
-    /** Etcd must be stopped for the agent that runs, and for one that starts now. */
+    /** Asserts that both the current and a restarted agent see etcd as stopped. */
     private void assertStopped(ChildProcessUnit unit) throws Exception {
         assertEquals(List.of(), program.processes());
         for (ChildProcessUnit candidate : List.of(unit, program.unit())) {
@@ -112,7 +112,7 @@ class ChildProcessUnitTest {
 
     @Test
     void state_invalidSettings_isFailedWithExitStatus() throws Exception {
-        program.set("ETCD_NAME", "nonsense");
+        program.set("ETCD_NAME", "invalid");
         ChildProcessUnit unit = program.unit();
 
         unit.start();
@@ -121,10 +121,10 @@ class ChildProcessUnitTest {
         assertEquals(ActiveState.FAILED, state.activeState());
         assertEquals("exit-code", state.result());
         assertEquals(1, state.exitStatus());
-        assertTrue(String.join("\n", unit.logTail(5)).contains("nonsense"), () -> "log: " + program.log());
+        assertTrue(String.join("\n", unit.logTail(5)).contains("invalid"), () -> "log: " + program.log());
     }
 
-    /** Otherwise it would exit a moment later, and nobody would start it again. */
+    /** Otherwise, the old process would exit after the start and leave etcd down. */
     @Test
     void start_whileStopping_waitsForOldProcess() throws Exception {
         program.set("ETCD_NAME", "slow");

@@ -25,7 +25,7 @@ class DetachedProcessesTest {
     @TempDir
     Path directory;
 
-    private DetachedProcesses processes = new DetachedProcesses("", "", Path.of(""));
+    private DetachedProcesses processes;
 
     @BeforeEach
     void setUp() {
@@ -33,7 +33,7 @@ class DetachedProcessesTest {
     }
 
     private static DetachedProcesses create(Path owner) {
-        return new DetachedProcesses("the program", "MARK_OF_A_TEST", owner);
+        return new DetachedProcesses("the program", "TEST_MARKER", owner);
     }
 
     @AfterEach
@@ -50,7 +50,7 @@ class DetachedProcessesTest {
         assertTrue(discovered.isRunning());
         assertFalse(
                 new ProcessRef(discovered.pid(), discovered.startTicks() + 1, Optional.empty()).isRunning(),
-                "another had that pid");
+                "the PID was reused");
         assertEquals(List.of(), create(directory.resolve("below")).findRunning());
         assertEquals(List.of(), create(Path.of("/")).findRunning());
     }
@@ -61,34 +61,34 @@ class DetachedProcessesTest {
         ProcessRef discovered = awaitProcess();
 
         Files.writeString(fifo(), "go\n");
-        Await.until("it has ended", TIMEOUT, () -> !started.isRunning() && !discovered.isRunning());
+        Await.until("the process exits", TIMEOUT, () -> !started.isRunning() && !discovered.isRunning());
 
         assertEquals(Optional.of(7), started.exitStatus());
         assertEquals(Optional.empty(), discovered.exitStatus());
     }
 
-    /** Its parent may be dead, and the process that inherits it may not collect it. */
+    /** An orphan may be reparented to a process that never reaps it. */
     @Test
     void zombie_countsAsExited() throws Exception {
-        // The shell turns into a sleep that does not know that it has a child, and so never waits for it. The child
-        // must end after that, because a shell would wait for a child that has ended.
+        // The shell execs sleep, which never reaps the child. The child must exit after the exec, because the shell
+        // would reap it.
         start("read line <'" + fifo() + "' & exec sleep 600");
-        List<ProcessRef> both =
-                Await.until("both run", TIMEOUT, processes::findRunning, discovered -> discovered.size() == 2);
+        List<ProcessRef> both = Await.until(
+                "both processes start", TIMEOUT, processes::findRunning, discovered -> discovered.size() == 2);
         ProcessRef child = both.get(1);
         Path name = Path.of("/proc/" + both.get(0).pid() + "/comm");
-        Await.until("the shell has become a sleep", TIMEOUT, () -> "sleep\n".equals(Files.readString(name)));
+        Await.until("the shell execs sleep", TIMEOUT, () -> "sleep\n".equals(Files.readString(name)));
 
         Files.writeString(fifo(), "go\n");
 
-        Await.until("the child is gone", TIMEOUT, () -> !child.isRunning());
+        Await.until("the child exits", TIMEOUT, () -> !child.isRunning());
         assertTrue(ProcessHandle.of(child.pid()).isPresent(), "still a zombie");
     }
 
     @Test
     void stop_sigtermIgnored_killsProcessAndChildren() throws Exception {
         ProcessRef stubborn = start("trap '' TERM; sleep 600 & while :; do sleep 0.05; done");
-        Await.until("its child runs", TIMEOUT, () -> processes.findRunning().size() > 1);
+        Await.until("the child starts", TIMEOUT, () -> processes.findRunning().size() > 1);
         long start = System.nanoTime();
 
         processes.terminate(Optional.of(stubborn), Duration.ofSeconds(4));
@@ -96,11 +96,12 @@ class DetachedProcessesTest {
         Duration elapsed = Duration.ofNanos(System.nanoTime() - start);
         assertEquals(List.of(), processes.findRunning());
         assertEquals(Optional.of(128 + 9), stubborn.exitStatus());
-        assertTrue(elapsed.toMillis() >= 3_000, "it was given time to finish: " + elapsed);
+        assertTrue(elapsed.toMillis() >= 3_000, "killed before the grace period ended: " + elapsed);
     }
 
     private ProcessRef awaitProcess() {
-        return Await.until("it is found", TIMEOUT, processes::findRunning, discovered -> discovered.size() == 1)
+        return Await.until(
+                        "the process is found", TIMEOUT, processes::findRunning, discovered -> discovered.size() == 1)
                 .get(0);
     }
 

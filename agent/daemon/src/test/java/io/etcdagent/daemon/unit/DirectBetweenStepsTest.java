@@ -30,7 +30,7 @@ class DirectBetweenStepsTest {
     @TempDir
     Path directory;
 
-    private HookScripts scripts = new HookScripts(Path.of(""));
+    private HookScripts scripts;
 
     @BeforeEach
     void setUp() throws Exception {
@@ -39,8 +39,8 @@ class DirectBetweenStepsTest {
 
     @AfterEach
     void killRemainingProcesses() throws Exception {
-        // Repeated, because a process that was about to fork when it was killed leaves a child that is in no list yet.
-        Await.until("every step of this test is gone", TIMEOUT, () -> {
+        // Repeat, because a process may fork just before it is killed.
+        Await.until("all hook processes exit", TIMEOUT, () -> {
             processes().forEach(process -> ProcessHandle.of(process.pid()).ifPresent(ProcessHandle::destroyForcibly));
             return processes().isEmpty();
         });
@@ -109,7 +109,7 @@ class DirectBetweenStepsTest {
     void sanitize_replacesControlCharactersAndTruncates() {
         assertEquals("?[31mred?[0m\ttab?", Hooks.sanitize("\u001b[31mred\u001b[0m\ttab\r"));
         assertEquals("x".repeat(1000), Hooks.sanitize("x".repeat(1000)));
-        // No character is cut in half.
+        // Surrogate pairs are not split.
         assertEquals(
                 "x".repeat(999) + "\ud83d\ude00 (truncated)",
                 Hooks.sanitize("x".repeat(999) + "\ud83d\ude00\ud83d\ude00"));
@@ -122,14 +122,14 @@ class DirectBetweenStepsTest {
                 "echo begun; touch " + scripts.markerFile("runs") + "\n" + scripts.awaitMarkerCommand("go")
                         + "\nexit 7");
         hooks().start("upgrade");
-        Await.until("the step runs", TIMEOUT, () -> Files.exists(scripts.markerFile("runs")));
+        Await.until("the hook starts", TIMEOUT, () -> Files.exists(scripts.markerFile("runs")));
 
         RunningHook recovered = hooks().findRunning("upgrade").orElseThrow();
         assertEquals(Optional.empty(), recovered.result());
         assertEquals(List.of("begun"), recovered.readNewLines());
         Files.createFile(scripts.markerFile("go"));
         HookResult result = awaitResult(recovered);
-        assertFalse(result.succeeded(), "only its parent has learned how it ended");
+        assertFalse(result.succeeded(), "only the parent process gets the exit status");
         assertTrue(result.message().startsWith("exit status unknown"), result.message());
         assertEquals(Optional.empty(), hooks().findRunning("upgrade").map(RunningHook::name));
     }
@@ -173,7 +173,7 @@ class DirectBetweenStepsTest {
         assertFalse(Files.exists(scripts.markerFile("ran")));
     }
 
-    /** The steps as another process of the agent sees them. */
+    /** Returns a new instance, as a restarted agent would create. */
     private ChildProcessHooks hooks() throws UnitException {
         return new ChildProcessHooks(scripts.directory(), directory.resolve("state"));
     }
@@ -188,7 +188,7 @@ class DirectBetweenStepsTest {
     }
 
     private static HookResult awaitResult(RunningHook hook) {
-        return Await.until("the step " + hook.name() + " is over", TIMEOUT, hook::result, Optional::isPresent)
+        return Await.until("hook " + hook.name() + " finishes", TIMEOUT, hook::result, Optional::isPresent)
                 .orElseThrow();
     }
 }

@@ -15,7 +15,7 @@ import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** The expected values are those that a service got from systemd 252 for the same lines. */
+/** The expected values were recorded from systemd 252. */
 class EnvironmentFileTest {
 
     @TempDir
@@ -53,19 +53,19 @@ class EnvironmentFileTest {
         assertValue("a b", "  A  =\t a b \t\n", "blanks around name and value are dropped");
         assertValue(" a \"b\" $c \\n # ", "A=\" a \\\"b\\\" \\$c \\n # \"\n", "double quotes escape four characters");
         assertValue(" a \\ \" $c ", "A=' a \\ \" $c '\n", "single quotes keep everything");
-        assertValue("abc d", "A=\"a\" 'b' c d\n", "quoted pieces are joined");
+        assertValue("abc d", "A=\"a\" 'b' c d\n", "quoted parts are concatenated");
         assertValue("a\"b\" 'c'", "A=a\"b\" 'c'\n", "a quote inside an unquoted value is an ordinary character");
-        assertValue("a\nb", "A=\"a\nb\"\n", "quotes hold over line ends");
+        assertValue("a\nb", "A=\"a\nb\"\n", "quoted values span lines");
         assertValue("a, b", "A=a,\\\n b\n", "a backslash joins lines");
-        assertValue("ab", "A=\"a\\\nb\"\n", "in quotes, too");
-        assertValue("a\\b ", "A=a\\\\b\\ \n", "a backslash keeps the next character");
-        assertValue("a #b", "A=a #b\n", "a number sign in a value starts no comment");
+        assertValue("ab", "A=\"a\\\nb\"\n", "a backslash also joins lines inside quotes");
+        assertValue("a\\b ", "A=a\\\\b\\ \n", "a backslash escapes the next character");
+        assertValue("a #b", "A=a #b\n", "# in a value does not start a comment");
     }
 
     @Test
     void read_commentsAndInvalidLines_areIgnored() throws Exception {
         assertEquals(Map.of("A", "", "B", "", "C", "c"), read("A=\nB=   \nC=c"));
-        assertEquals(Map.of("C", "c"), read("# A=a\\\nB=b\n; D=d\nC=c\n"), "a comment goes on after a backslash");
+        assertEquals(Map.of("C", "c"), read("# A=a\\\nB=b\n; D=d\nC=c\n"), "a comment continues after a backslash");
         assertEquals(Map.of("A", "a", "B", "b"), read("A=a\r\nB=b\r\n"));
         assertEquals(Map.of("A", "a"), read("nonsense\nexport B=b\n2C=c\nA=a\n=d\n"));
     }
@@ -74,7 +74,7 @@ class EnvironmentFileTest {
     void read_unterminatedQuote_reportsLineNumber() {
         IOException e = assertThrows(IOException.class, () -> read("A=a\nB=\"b\nC=c\n"));
 
-        assertEquals(directory.resolve("etcd.env") + ", line 2: a quote is opened and never closed", e.getMessage());
+        assertEquals(directory.resolve("etcd.env") + ", line 2: unterminated quote", e.getMessage());
     }
 
     @Test
@@ -124,7 +124,7 @@ class EnvironmentFileTest {
     void format_invalidCharacters_fails(String value) {
         UnitException e = assertThrows(UnitException.class, () -> EnvironmentFile.format(Map.of("ETCD_X", value)));
 
-        assertTrue(e.getMessage().contains("the value for ETCD_X has characters that are not allowed"));
+        assertTrue(e.getMessage().contains("invalid characters in the value of ETCD_X"));
     }
 
     private Map<String, String> read(String text) throws IOException {

@@ -13,8 +13,7 @@ import java.util.Map;
 import java.util.TreeMap;
 
 /**
- * A script that replaces etcd and runs until a signal ends it, for tests of {@link ChildProcessUnit}, which manages the
- * process but makes no calls to it.
+ * A shell script that stands in for etcd in tests of {@link ChildProcessUnit}. Runs until it receives a signal.
  */
 final class FakeEtcdProgram {
 
@@ -22,17 +21,17 @@ final class FakeEtcdProgram {
 
     private static final String SCRIPT = """
             #!/bin/sh
-            if [ "$ETCD_NAME" = nonsense ]; then
-              echo "nonsense is refused" >&2
+            if [ "$ETCD_NAME" = invalid ]; then
+              echo "invalid name" >&2
               exit 1
             elif [ "$ETCD_NAME" = slow ]; then
               trap 'sleep 0.5; exit 0' TERM
-              echo "process $$ runs"
+              echo "process $$ started"
               while :; do sleep 0.05; done
             fi
             [ -p never ] || mkfifo never
-            echo "process $$ runs"
-            read -r nothing <never
+            echo "process $$ started"
+            read -r unused <never
             """;
 
     private final Path directory;
@@ -56,19 +55,19 @@ final class FakeEtcdProgram {
         return directory.resolve("etcd");
     }
 
-    /** The unit as a newly started agent sees it. */
+    /** Returns a new unit instance, as a restarted agent would create. */
     ChildProcessUnit unit() throws UnitException {
         return new ChildProcessUnit(binary(), environment, directory, logFile());
     }
 
     /**
-     * Waits until the program runs. Before that its environment, by which it is found, may be unreadable for a moment.
+     * Waits until the program has started. Until then, the environment that identifies it may be unreadable.
      */
     void awaitRunning() {
         Await.until(
-                "the program runs",
+                "the program starts",
                 TIMEOUT,
-                () -> log().contains("process " + unit().state().mainPid() + " runs\n"));
+                () -> log().contains("process " + unit().state().mainPid() + " started\n"));
     }
 
     List<ProcessRef> processes() throws IOException {

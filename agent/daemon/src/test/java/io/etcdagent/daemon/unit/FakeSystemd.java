@@ -10,12 +10,12 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 
-/** A fake systemctl and journalctl, which know one unit and print what a test has prepared. */
+/** Stub systemctl and journalctl scripts that model a single unit. */
 record FakeSystemd(Path directory) {
 
     static final Duration TIMEOUT = Duration.ofSeconds(30);
 
-    /** After a command the unit has the state that the test has prepared for it. A refused command changes nothing. */
+    /** Each command switches the unit to the state configured for it. A failing command changes nothing. */
     private static final String SYSTEMCTL = """
             #!/bin/sh
             cd "$(dirname "$0")" || exit 9
@@ -50,7 +50,7 @@ record FakeSystemd(Path directory) {
         return directory.resolve("cgroup");
     }
 
-    /** Adds a process to a control group. */
+    /** Adds a process to a cgroup. */
     Path addProcess(String group) throws IOException {
         Path file = Files.createDirectories(controlGroups().resolve(group)).resolve("cgroup.procs");
         return Files.writeString(file, "164\n");
@@ -79,7 +79,7 @@ record FakeSystemd(Path directory) {
         Files.writeString(directory.resolve("refuse-" + verb), message + "\n");
     }
 
-    /** All calls of systemctl, without the options that are always there. */
+    /** Returns the arguments of all systemctl calls, without the fixed options. */
     List<String> calls() throws IOException {
         Path calls = directory.resolve("calls");
         return Files.notExists(calls)
@@ -89,7 +89,7 @@ record FakeSystemd(Path directory) {
                         .toList();
     }
 
-    /** The calls of systemctl that change something. */
+    /** Returns all systemctl calls except {@code show}. */
     List<String> mutatingCalls() throws IOException {
         return calls().stream().filter(call -> !call.startsWith("show ")).toList();
     }

@@ -20,7 +20,7 @@ class HookDirectoryTest {
     @TempDir
     Path directory;
 
-    private HookScripts scripts = new HookScripts(Path.of(""));
+    private HookScripts scripts;
 
     @BeforeEach
     void setUp() throws Exception {

@@ -19,7 +19,7 @@ class JoinSettingsTest {
     @TempDir
     private Path directory;
 
-    private Path path = Path.of("");
+    private Path path;
 
     @BeforeEach
     void setUp() throws Exception {
@@ -32,7 +32,7 @@ class JoinSettingsTest {
 
     @Test
     void write_persistsUntilCleared() throws Exception {
-        settings().write("a-much-longer-name-that-must-not-show-through=http://10.0.0.1:2380");
+        settings().write("a-much-longer-name-that-must-be-overwritten=http://10.0.0.1:2380");
         settings().write(CLUSTER);
 
         assertEquals(JoinSettings.variables(CLUSTER), EnvironmentFile.read(path));
@@ -42,7 +42,7 @@ class JoinSettingsTest {
         assertEquals(0, Files.size(path));
     }
 
-    /** systemd reads the file as root, so it must always read exactly this file. */
+    /** systemd reads the file as root, so it must never be redirected to another file. */
     @Test
     void write_keepsInodeAndDoesNotFollowSymlinks() throws Exception {
         Object inode = Files.getAttribute(path, "unix:ino");
@@ -63,8 +63,7 @@ class JoinSettingsTest {
         Files.delete(path);
 
         assertEquals(
-                Optional.of(path
-                        + ", which tells etcd how to join, does not exist or cannot be written. Run as root:"
+                Optional.of("the join settings file " + path + " is missing or not writable. Run as root:"
                         + " /usr/lib/etcd-agent/etcd-agent-adapt && systemctl restart etcd-agent"),
                 settings().blocker());
         settings().clear();
@@ -90,7 +89,7 @@ class JoinSettingsTest {
     }
 
     /**
-     * A host that dies during the second write, after the data was moved aside, must not found a cluster when it boots.
+     * A host that crashes during the second write, after its data was moved aside, must not bootstrap a new cluster.
      */
     @Test
     void write_interruptedOverwrite_keepsClusterStateExisting() throws Exception {
@@ -102,7 +101,7 @@ class JoinSettingsTest {
             assertEquals(
                     "ETCD_INITIAL_CLUSTER_STATE=\"existing\"",
                     Files.readAllLines(path).get(0),
-                    "cut off after " + offset);
+                    "interrupted at offset " + offset);
         }
     }
 }

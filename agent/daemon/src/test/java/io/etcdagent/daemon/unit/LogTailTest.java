@@ -16,7 +16,7 @@ class LogTailTest {
     @TempDir
     Path directory;
 
-    private Path file = Path.of("");
+    private Path file;
 
     @BeforeEach
     void setUp() {
@@ -25,7 +25,7 @@ class LogTailTest {
 
     @Test
     void read_returnsLastCompleteLines() throws Exception {
-        assertEquals(List.of(), LogTail.read(file, 10), "there is no file");
+        assertEquals(List.of(), LogTail.read(file, 10), "missing file");
         Files.writeString(file, "a\n\nb");
         assertEquals(List.of("a", "", "b"), LogTail.read(file, 10));
 

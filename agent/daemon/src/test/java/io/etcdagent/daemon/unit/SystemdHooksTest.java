@@ -42,8 +42,8 @@ class SystemdHooksTest {
     @TempDir
     Path directory;
 
-    private HookScripts scripts = new HookScripts(Path.of(""));
-    private FakeSystemd systemd = new FakeSystemd(Path.of(""));
+    private HookScripts scripts;
+    private FakeSystemd systemd;
 
     @BeforeEach
     void setUp() throws Exception {

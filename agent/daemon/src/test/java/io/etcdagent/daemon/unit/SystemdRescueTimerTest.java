@@ -15,7 +15,7 @@ import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** The fake shows the same properties for timer and service; the agent reads from each only those that it needs. */
+/** The fake reports one set of properties for both the timer and its service. */
 class SystemdRescueTimerTest {
 
     private FakeSystemd systemd;
@@ -28,7 +28,7 @@ class SystemdRescueTimerTest {
                 new UnitName("etcd-agent-rescue.timer"), new UnitName("etcd.service"), systemd.systemctl());
     }
 
-    /** Properties as systemd 252 shows them. */
+    /** Returns properties in the format of systemd 252. */
     private static Map<String, String> properties(String startedUnit, String timerState, String serviceState) {
         return Map.of(
                 "ExecStart",
@@ -51,7 +51,7 @@ class SystemdRescueTimerTest {
         assertEquals(List.of("restart -- etcd-agent-rescue.timer"), systemd.mutatingCalls());
     }
 
-    /** The timer was stopped by somebody, has elapsed, is about to start etcd, failed, or is not installed. */
+    /** The timer was stopped, has elapsed, is about to start etcd, failed, or is not installed. */
     @ParameterizedTest
     @ValueSource(strings = {"dead", "elapsed", "running", "failed", ""})
     void requireArmed_timerNotWaiting_fails(String state) throws Exception {
@@ -86,7 +86,7 @@ class SystemdRescueTimerTest {
                 systemd.calls());
     }
 
-    /** Stopping the timer would be too late then: etcd would be started after it was stopped. */
+    /** Stopping the timer is too late at this point: the service would restart etcd after the stop. */
     @Test
     void disarm_serviceIsStartingEtcd_fails() throws Exception {
         systemd.setProperties(properties("etcd.service", "elapsed", "activating"));

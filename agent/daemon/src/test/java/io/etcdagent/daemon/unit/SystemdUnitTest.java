@@ -38,7 +38,7 @@ class SystemdUnitTest {
             "StateChangeTimestamp", "Mon 2026-11-23 06:50:12 UTC",
             "InvocationID", INVOCATION);
 
-    /** A unit that is down, and that systemd has forgotten. */
+    /** An inactive unit that systemd has unloaded. */
     private static final Map<String, String> UNLOADED = Map.of(
             "MainPID", "0",
             "Result", "success",
@@ -71,7 +71,7 @@ class SystemdUnitTest {
                     "NRestarts", "7",
                     "ControlGroup", ""));
 
-    /** Prints the log of one run, or the log of the unit with systemd's messages. */
+    /** Prints either the log of one invocation, or the unit's log including systemd's messages. */
     private static final String JOURNALCTL = """
             #!/bin/sh
             cd "$(dirname "$0")" || exit 9
@@ -84,7 +84,7 @@ class SystemdUnitTest {
     @TempDir
     Path directory;
 
-    private FakeSystemd systemd = new FakeSystemd(Path.of(""));
+    private FakeSystemd systemd;
 
     @BeforeEach
     void setUp() throws Exception {
@@ -139,17 +139,19 @@ class SystemdUnitTest {
         assertFalse(state.isActive());
         assertFalse(state.isDown());
         assertEquals(
-                "it keeps exiting, the last time with exit status 0 (result success), and was restarted 7 times; an"
-                        + " etcd that was removed from its cluster does that, too",
-                state.restartSummary());
+                Optional.of(
+                        "etcd is in a restart loop (restarts: 7, last exit: status 0, result: success), which is typical of a removed member"),
+                state.describeRestarts());
     }
 
     @Test
-    void restartSummary_afterCrash_reportsRestartCount() throws Exception {
-        assertEquals("", state(merge(RUNNING, Map.of("NRestarts", "0"))).restartSummary());
+    void describeRestarts_afterCrash_reportsRestartCount() throws Exception {
         assertEquals(
-                "it has exited and been restarted 2 times since somebody started it",
-                state(RUNNING).restartSummary());
+                Optional.empty(),
+                state(merge(RUNNING, Map.of("NRestarts", "0"))).describeRestarts());
+        assertEquals(
+                Optional.of("etcd was restarted automatically (restarts: 2)"),
+                state(RUNNING).describeRestarts());
     }
 
     @Test
@@ -169,7 +171,7 @@ class SystemdUnitTest {
         assertFalse(unknown.isDown());
     }
 
-    /** In the three directories where the control groups may be. */
+    /** Covers cgroup v2, v1 and hybrid mode. */
     @ParameterizedTest
     @ValueSource(strings = {"", "systemd/", "unified/"})
     void state_leftoverProcess_isNotDown(String hierarchy) throws Exception {
@@ -188,15 +190,16 @@ class SystemdUnitTest {
     @CsvSource(
             delimiter = '|',
             value = {
-                "LoadState | not-found | systemd has no unit etcd.service",
-                "LoadState | masked | etcd.service is masked",
-                "LoadState | bad-setting | could not load etcd.service (bad-setting)",
-                "MainPID | [not set] | MainPID=[not set], which this agent cannot read",
-                "StateChangeTimestamp | Mo 2026-11-23 06:50:12 CET | which this agent cannot read",
+                "LoadState | not-found | NOT_FOUND | systemd has no unit etcd.service",
+                "LoadState | masked | MASKED | etcd.service is masked",
+                "LoadState | bad-setting | LOAD_FAILED | could not load etcd.service (bad-setting)",
+                "MainPID | [not set] | OTHER | cannot parse MainPID=[not set]",
+                "StateChangeTimestamp | Mo 2026-11-23 06:50:12 CET | OTHER | cannot parse",
             })
-    void state_invalidProperty_fails(String property, String value, String message) {
+    void state_invalidProperty_fails(String property, String value, UnitException.Kind kind, String message) {
         UnitException e = assertThrows(UnitException.class, () -> state(merge(RUNNING, Map.of(property, value))));
 
+        assertEquals(kind, e.kind());
         assertTrue(e.getMessage().contains(message), e.getMessage());
     }
 
@@ -208,7 +211,7 @@ class SystemdUnitTest {
 
             UnitException e = assertThrows(UnitException.class, () -> state(properties), missing);
 
-            assertTrue(e.getMessage().contains("does not show " + missing), e.getMessage());
+            assertTrue(e.getMessage().contains("has no property " + missing), e.getMessage());
         }
     }
 
@@ -217,7 +220,7 @@ class SystemdUnitTest {
         systemd.setProperties(RUNNING);
         UnitException e = assertThrows(UnitException.class, () -> unit().stop(FakeSystemd.TIMEOUT));
         assertEquals(
-                "etcd.service is not stopped but active (running, main PID 57): systemctl stop reported success",
+                "etcd.service is still active (running) with main PID 57: systemctl stop reported success",
                 e.getMessage());
 
         systemd.setPropertiesAfter("stop", UNLOADED);
@@ -247,16 +250,15 @@ class SystemdUnitTest {
     }
 
     /**
-     * If a process ends at once, journald may not know which run its lines belong to, and may store them before
-     * systemd's own message.
+     * journald may fail to attribute the lines of a short-lived process, and may store them before systemd's start message.
      */
     @Test
     void invocationLog_endedInvocation_prefersTheLongerLog() throws Exception {
         Path invocationLog = Files.writeString(systemd.directory().resolve("run"), "starting\n");
         Files.writeString(systemd.directory().resolve("journal"), """
-                of an earlier run
+                previous invocation
                 etcd.service: Deactivated successfully.
-                taken too early
+                logged early
                 Starting etcd - highly-available key value store...
                 starting
                 no such directory
@@ -267,7 +269,7 @@ class SystemdUnitTest {
         systemd.setProperties(RUNNING);
         assertEquals(List.of("starting"), unit().invocationLog(100));
         systemd.setProperties(FAILED);
-        assertEquals(List.of("taken too early", "starting", "no such directory"), unit().invocationLog(100));
+        assertEquals(List.of("logged early", "starting", "no such directory"), unit().invocationLog(100));
         Files.writeString(invocationLog, "starting\nmember a\nmember b\nended\n");
         assertEquals(List.of("starting", "member a", "member b", "ended"), unit().invocationLog(100));
         assertEquals(List.of("member b", "ended"), unit().invocationLog(INVOCATION, 2));

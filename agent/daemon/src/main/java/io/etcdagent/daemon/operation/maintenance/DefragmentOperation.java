@@ -107,7 +107,7 @@ final class DefragmentOperation extends Operation {
                     (error.isEmpty() ? "" : error + "; ") + run.node().label()
                             + " was told to defragment, but is not healthy after "
                             + deps.verifyTimeout().toSeconds() + " s: " + Gate.summary(failedGates)
-                            + "; the disruption record stays until it is, so no other member is stopped; if an operator has stopped etcd, "
+                            + "; the disruption record stays until it is, so no other member is stopped; if an operator has stopped etcd, start it manually: "
                             + deps.unit().manualCommands().start() + "; see: etcd-agentctl diagnose",
                     failedGates);
         }
