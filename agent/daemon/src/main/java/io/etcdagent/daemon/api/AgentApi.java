@@ -35,13 +35,11 @@ import java.util.Optional;
 import java.util.function.Supplier;
 
 /**
- * Everything that the agent can be asked, by whichever listener the request came. Tests of the routes replace it. Each
- * method may block for as long as a few calls to etcd take, and throws an {@link ApiException} that says why it cannot
- * do what was requested.
+ * The services behind the API routes, shared by all listeners. Methods may block for the duration of a few etcd calls.
  *
- * @param backups the backups on this node; does not block
- * @param backupStarter starts a backup or a verification, and returns at once
- * @param metrics the page for Prometheus; does not block
+ * @param backups supplies the backups on this node without blocking
+ * @param backupStarter starts a backup or a verification and returns immediately
+ * @param metrics supplies the Prometheus metrics without blocking
  */
 public record AgentApi(
         Health health,
@@ -54,7 +52,7 @@ public record AgentApi(
         BackupStarter backupStarter,
         Supplier<String> metrics) {
 
-    /** Declares that the cluster was restored on purpose. */
+    /** Accepts an intentional restore of the cluster. */
     @FunctionalInterface
     public interface RollbackAcceptor {
         AcceptedRollback accept(String requestedBy, String reason, boolean force) throws RequestRefusedException;
@@ -66,13 +64,14 @@ public record AgentApi(
         BackupsView start(BackupRequest request) throws RequestRefusedException;
     }
 
-    /** The health of this node and of the cluster. Works without a quorum. */
+    /** Reports the health of this node and the cluster. Does not require a quorum. */
     public interface Health {
 
         HealthReport health();
 
         /**
-         * The same report, but from a look at the cluster that began after this call, if one ends within a few seconds.
+         * Returns a report based on a check that started after this call, or the latest report if that takes more than
+         * a few seconds.
          */
         HealthReport freshHealth();
 
@@ -82,85 +81,80 @@ public record AgentApi(
 
         GatesReport gates() throws ApiException;
 
-        /** Why the local member is down or sick. */
+        /** Diagnoses why the local member is down or unhealthy. */
         DiagnosisReport diagnosis();
     }
 
-    /** Operations on this node's member. */
+    /** Manages operations on the local member. */
     public interface Operations {
 
         /**
-         * Starts an operation and returns at once.
+         * Starts an operation and returns immediately.
          *
-         * @param key a second request with the same key gets the same operation, also after a restart of the agent; an
-         *     {@link ApiException} if it asks for something else
+         * @param key repeating a request with the same key returns the same operation, even after an agent restart.
+         *     Reusing the key for a different request fails
          */
         OperationView start(OperationRequest request, Optional<IdempotencyKey> key, Caller caller) throws ApiException;
 
-        /** The last operations of this node, newest first. */
+        /** Returns the recent operations on this node, latest first. */
         List<OperationView> operations();
 
         OperationView operation(String id) throws ApiException;
 
-        /** Cancels an operation that has not stopped anything yet; an {@link ApiException} if it is too late. */
+        /** Cancels an operation. Fails if the operation has already started to stop etcd. */
         OperationView cancel(String id, Caller caller) throws ApiException;
 
         /**
-         * Sends the subscriber every event that is kept, and then each new one until the operation has ended.
+         * Sends all retained events to the subscriber, followed by new events until the operation finishes.
          *
-         * @return ends the subscription
+         * @return an action that unsubscribes
          */
         Runnable followOperation(String id, Subscriber<? super OperationEvent> subscriber) throws ApiException;
     }
 
-    /** Rollouts over all members of the cluster, one after the other. */
+    /** Manages cluster-wide rollouts. */
     public interface Rollouts {
 
-        /** Starts a rollout and returns at once, or only plans it. The key works as in {@link Operations#start}. */
+        /** Starts or plans a rollout and returns immediately. See {@link Operations#start} for the key. */
         RolloutView startRollout(RolloutRequest request, Optional<IdempotencyKey> key, Caller caller)
                 throws ApiException;
 
-        /** The last ten rollouts, newest first. */
+        /** Returns the last ten rollouts, latest first. */
         RolloutsView rollouts() throws ApiException;
 
-        /** The rollout that runs or is paused, or the one that ended last. */
+        /** Returns the active rollout, or the most recent one. */
         RolloutView rollout() throws ApiException;
 
         /**
          * Pauses, resumes or aborts the current rollout.
          *
-         * @param targetState {@code PAUSED}: no further member is stopped until somebody resumes it; {@code RUNNING}: members
-         *     that failed are tried again; or {@code ABORTED}
+         * @param targetState {@code PAUSED}, {@code RUNNING} or {@code ABORTED}
          */
         RolloutView changeRollout(RolloutState targetState, RolloutChangeRequest request, Caller caller)
                 throws ApiException;
 
         /**
-         * Sends the subscriber the current rollout now and after each change, until it has ended or is paused.
+         * Sends the current rollout and each change to the subscriber, until the rollout finishes or is paused.
          *
-         * @return ends the subscription
+         * @return an action that unsubscribes
          */
         Runnable followRollout(Subscriber<? super RolloutView> subscriber) throws ApiException;
     }
 
-    /** What the agents of the cluster share in etcd. Without a quorum there is no answer. */
+    /** Accesses the coordination state in etcd. Requires a quorum. */
     public interface Locks {
 
         LockView lock() throws ApiException;
 
-        /**
-         * Removes the disruption record of an operation that will not remove it itself. An {@link ApiException} if that
-         * may be unsafe.
-         */
+        /** Removes the disruption record of an abandoned operation. Fails if removing it may be unsafe. */
         LockView unlock(UnlockRequest request, Caller caller) throws ApiException;
 
         AgentsView agents() throws ApiException;
 
-        /** The active alarms. */
         AlarmsView alarms() throws ApiException;
     }
 
-    /** The data in etcd. Each line of an answer is an {@link io.etcdagent.protocol.InspectLine}. */
+    /** Reads the data in etcd. */
     public interface Data {
 
         void execute(Query query, Output output) throws ApiException, ClientDisconnectedException;

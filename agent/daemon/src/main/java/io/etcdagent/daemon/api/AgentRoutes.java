@@ -40,17 +40,12 @@ import java.util.function.Supplier;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
-/**
- * The routes of the API: for each its parameters, the role that it needs, and the method of {@link AgentApi} that it
- * calls.
- */
+/** The route table, which maps each method and path to a required role and an {@link AgentApi} call. */
 public final class AgentRoutes {
 
     private static final String TEXT = "text/plain; charset=utf-8";
 
-    /**
-     * The media type in Prometheus' documentation, with the version of the format. Clients do not have to request it.
-     */
+    /** The Prometheus text exposition format, which is served regardless of the Accept header. */
     private static final String METRICS_TEXT = "text/plain; version=0.0.4; charset=utf-8";
 
     /** RFC 9512. */
@@ -117,12 +112,12 @@ public final class AgentRoutes {
                 new Route(Method.GET, Routes.SNAPSHOT, Role.INSPECT, Routes.OCTET_STREAM, this::snapshot));
     }
 
-    /** Also the only route of the port that serves metrics without TLS. */
+    /** Returns the metrics route, which is also served by the loopback listener. */
     public static Route metrics(Supplier<String> page) {
         return text(Routes.METRICS, METRICS_TEXT, request -> page.get());
     }
 
-    /** Answers a request with one message or one text. */
+    /** Computes a non-streaming response body. */
     @FunctionalInterface
     private interface Handler<T> {
         T handle(Request request) throws ApiException;
@@ -161,12 +156,12 @@ public final class AgentRoutes {
         return new Response.Document(status, Routes.JSON, Messages.toJson(message));
     }
 
-    /** The description of these routes, which is packaged with the protocol. */
+    /** Returns the OpenAPI document, which is packaged in the protocol module. */
     static String openApi() {
         String file = "etcd-agent.yaml";
         try (InputStream resource = HealthReport.class.getResourceAsStream(file)) {
             if (resource == null) {
-                throw new IllegalStateException("the protocol module was packaged without " + file);
+                throw new IllegalStateException("Missing resource in the protocol module: " + file);
             }
             return new String(resource.readAllBytes(), StandardCharsets.UTF_8);
         } catch (IOException e) {
@@ -181,21 +176,20 @@ public final class AgentRoutes {
         return document(report.verdict() == Verdict.UNAVAILABLE ? 503 : 200, report);
     }
 
-    /** Whether this node is ready. A stale report proves nothing, whatever it says. */
+    /** Fails unless this node is ready. A stale report counts as not ready, regardless of its verdict. */
     private String readiness() throws ApiException {
         HealthReport report = agent.health().health();
         NodeHealth node = report.node();
         if (node.stale()) {
-            throw ProblemType.NOT_READY.toException(
-                    "Member " + node.memberName() + ": the health report is stale; it was" + " made at "
-                            + node.checkedAt() + ", " + node.ageMillis() + " ms ago.");
+            throw ProblemType.NOT_READY.toException("The health report for member " + node.memberName()
+                    + " is stale (last check at " + node.checkedAt() + ", " + node.ageMillis() + " ms ago).");
         }
         if (report.verdict() == Verdict.UNAVAILABLE) {
             String reasons = Stream.concat(node.reasons().stream(), report.cluster().reasons().stream())
                     .distinct()
                     .collect(Collectors.joining("; "));
             throw ProblemType.NOT_READY.toException("Member " + node.memberName() + " is "
-                    + node.verdict().wireName() + ", the cluster is "
+                    + node.verdict().wireName() + " and the cluster is "
                     + report.cluster().verdict().wireName() + ": " + reasons);
         }
         return "ok\n";
@@ -256,7 +250,7 @@ public final class AgentRoutes {
                 request.booleanParameter("keysOnly"),
                 valueBytes(request, 0));
         if (query.keysOnly() && query.valueBytes() > 0) {
-            throw ProblemType.BAD_REQUEST.toException("keysOnly and valueBytes contradict each other.");
+            throw ProblemType.BAD_REQUEST.toException("keysOnly and valueBytes are mutually exclusive.");
         }
         return jsonLines(query);
     }
@@ -305,7 +299,7 @@ public final class AgentRoutes {
         return request.longParameter("revision", 0, Long.MAX_VALUE);
     }
 
-    /** Whether the client accepts the answer of one member, which may be old. If not, a quorum is needed. */
+    /** Returns whether the client requested a serializable read, which needs no quorum but may be stale. */
     private static boolean isSerializable(Request request) throws ApiException {
         return request.booleanParameter("consistency", "l", "s");
     }

@@ -13,7 +13,7 @@ import io.etcdagent.protocol.RolesView;
 import io.etcdagent.protocol.UsersView;
 import java.util.stream.Collectors;
 
-/** Answers questions about the data in etcd, and turns etcd's errors into problems of the API. */
+/** Serves data requests and translates etcd errors into API problems. */
 public final class DataApi implements AgentApi.Data {
 
     private final DataReader reader;
@@ -29,13 +29,12 @@ public final class DataApi implements AgentApi.Data {
         } catch (EtcdException e) {
             if (query instanceof WatchQuery && e.oldestRevision().isPresent()) {
                 throw ProblemType.COMPACTED.toException(e.getMessage()
-                        + ". Changes not shown yet are lost. Continue with: etcd-agentctl watch --rev "
+                        + ". Some changes were missed. To resume from the oldest available revision: etcd-agentctl watch --rev "
                         + e.oldestRevision().getAsLong());
             }
             throw toApiException(e, !query.stale());
         } catch (TooManyReadsException e) {
-            throw ProblemType.BUSY.toException(
-                    e.getMessage() + ". Nothing was read; try again when one of them has finished.");
+            throw ProblemType.BUSY.toException(e.getMessage() + " Try again later.");
         }
     }
 
@@ -58,29 +57,28 @@ public final class DataApi implements AgentApi.Data {
     }
 
     /**
-     * Turns an error of etcd into a problem of the API.
+     * Translates an etcd error.
      *
-     * @param linearizable whether this was a linearizable read, so that one member could still answer without a quorum
+     * @param linearizable whether the read was linearizable, in which case a serializable read may still succeed
      */
     private static ApiException toApiException(EtcdException e, boolean linearizable) {
         String message = e.getMessage();
-        // A member that is cut off from the others answers with this error.
+        // etcd returns this error from a member that is partitioned from the quorum.
         boolean noLeader = message.contains("etcdserver: no leader");
         return switch (noLeader ? EtcdException.Kind.UNREACHABLE : e.kind()) {
             case PERMISSION_DENIED -> ProblemType.DENIED_BY_ETCD.toException(message);
             case COMPACTED ->
                 ProblemType.COMPACTED.toException(message
-                        + ". An answer that had started is incomplete. Try again without a revision"
+                        + ". Any output so far is incomplete. Retry without a revision"
                         + e.oldestRevision().stream()
-                                .mapToObj(oldest -> ", or with revision " + oldest + " (the oldest) or later")
+                                .mapToObj(oldest -> ", or with revision " + oldest + " or later")
                                 .collect(Collectors.joining()));
             case NOT_FOUND -> ProblemType.NOT_FOUND.toException(message);
             case UNREACHABLE, TIMEOUT ->
                 ProblemType.UNAVAILABLE.toException(message
                         + (linearizable
-                                ? ". Without a quorum only --consistency=s works: it reads from one member, whose data"
-                                        + " may be stale; see: etcd-agentctl health"
-                                : "; see: etcd-agentctl health"));
+                                ? ". Without a quorum, use --consistency=s to read possibly stale data from one member. To check the cluster: etcd-agentctl health"
+                                : ". To check the cluster: etcd-agentctl health"));
             case NO_SPACE, REFUSED -> ProblemType.CONFLICT.toException(message);
         };
     }

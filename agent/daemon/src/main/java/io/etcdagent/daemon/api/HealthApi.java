@@ -36,21 +36,21 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Answers all questions about health. {@link HealthMonitor} has the verdicts of its last look; what is known beside
- * that is added here: the checks of this node, who is down on purpose, and the rollout that is running.
+ * Serves the health endpoints. Combines the latest verdicts of {@link HealthMonitor} with the node checks, the
+ * disruption record and the active rollout.
  */
 public final class HealthApi implements AgentApi.Health {
 
     private static final Logger log = LoggerFactory.getLogger(HealthApi.class);
 
-    /** Longer than a look takes if members do not answer, and shorter than clients wait. */
+    /** Longer than a health check with unreachable members, but shorter than the client's request timeout. */
     private static final Duration REFRESH_TIMEOUT = Duration.ofSeconds(8);
 
-    /** Only two requests may wait for a fresh look, so that threads are left for requests that must not wait. */
-    private final Semaphore refreshPermits = new Semaphore(2);
-
-    /** After that the report has the previous preflight. */
+    /** If a preflight takes longer, the report contains the previous result. */
     private static final Duration PREFLIGHT_TIMEOUT = Duration.ofSeconds(1);
+
+    /** Limits the requests that wait for a refresh, so that worker threads remain for other requests. */
+    private final Semaphore refreshPermits = new Semaphore(2);
 
     private final HealthMonitor monitor;
     private final NodeMonitor nodeMonitor;
@@ -67,10 +67,10 @@ public final class HealthApi implements AgentApi.Health {
     private final Supplier<List<String>> nodeWarnings;
 
     /**
-     * Reads from these parts of the agent.
+     * Creates an instance.
      *
-     * @param staleAfter how old the knowledge that there is no disruption record may be
-     * @param nodeWarnings what is wrong on this node that no member's answer shows, each in a sentence with what to do
+     * @param staleAfter how long a cached absence of the disruption record is trusted
+     * @param nodeWarnings supplies local problems that probing the members does not reveal, each with its remedy
      */
     public HealthApi(
             HealthMonitor monitor,
@@ -120,7 +120,7 @@ public final class HealthApi implements AgentApi.Health {
                         ? LockApi.toView(present.stored())
                         : null,
                 rollouts.active().orElse(null),
-                // The verdicts have their own reasons for other clusters.
+                // Added last, because the verdicts already include reasons for other clusters.
                 Stream.concat(
                                 checks.stream(),
                                 clusters.check(report.node().unit().name()).stream())
@@ -137,15 +137,15 @@ public final class HealthApi implements AgentApi.Health {
     }
 
     /**
-     * Waits for a fresh look, which all waiting requests share. If none ends in time, the caller gets the latest one,
-     * whose age is in the report.
+     * Waits for a new health check, which concurrent requests share. On timeout, the caller falls back to the latest
+     * report, which includes its age.
      */
     private void refresh() {
         if (refreshPermits.tryAcquire()) {
             try {
                 monitor.refreshForDisplay(REFRESH_TIMEOUT);
             } catch (HealthCheckException e) {
-                log.debug("no fresh look is available: {}", e.getMessage());
+                log.debug("Health refresh failed: {}", e.getMessage());
             } catch (InterruptedException e) {
                 Thread.currentThread().interrupt();
             } finally {
@@ -156,12 +156,12 @@ public final class HealthApi implements AgentApi.Health {
 
     @Override
     public MembersView members() {
-        // A member that has just come back must not be shown as down.
+        // Avoid reporting a member that has just recovered as down.
         refresh();
         return monitor.members();
     }
 
-    /** Makes one diagnosis at a time, because the lines of etcd's log take much memory. */
+    /** Synchronized, because each diagnosis holds a large part of etcd's log in memory. */
     @Override
     public synchronized DiagnosisReport diagnosis() {
         return diagnostics.get();

@@ -30,10 +30,7 @@ import java.util.List;
 import java.util.Optional;
 import java.util.function.Supplier;
 
-/**
- * Answers questions about what the agents share: who holds the restart lock and who waits for it, who is down on
- * purpose, which agents are alive, and which alarms are active. Each request reads it from etcd.
- */
+/** Serves the restart lock, the disruption record, the live agents and the alarms. Each request reads from etcd. */
 public final class LockApi implements AgentApi.Locks {
 
     private static final Duration CALL_TIMEOUT = Duration.ofSeconds(5);
@@ -45,7 +42,7 @@ public final class LockApi implements AgentApi.Locks {
     private final EtcdFailover etcd;
     private final Supplier<Optional<MemberList>> members;
 
-    /** @param members the last known member list, for the names of members */
+    /** Creates an instance that resolves member names with the cached list from {@code members}. */
     public LockApi(
             RestartLock lock,
             DisruptionRecord record,
@@ -90,7 +87,6 @@ public final class LockApi implements AgentApi.Locks {
                 lock.describe(key));
     }
 
-    /** Converts the disruption record to the message of the protocol. */
     static DisruptionView toView(DisruptionRecord.StoredDisruption stored) {
         Disruption disruption = stored.disruption();
         return new DisruptionView(
@@ -140,11 +136,11 @@ public final class LockApi implements AgentApi.Locks {
                     alarms.stream().map(alarm -> toView(alarm, memberList)).toList());
         } catch (EtcdException e) {
             throw ProblemType.UNAVAILABLE.toException(
-                    "the alarms cannot be read: " + e.getMessage() + "; see: etcd-agentctl health");
+                    "Cannot read the alarms: " + e.getMessage() + ". To check the cluster: etcd-agentctl health");
         }
     }
 
-    /** What an alarm means, and what to do about it. */
+    /** Adds a description and a remedy to an alarm. */
     static AlarmView toView(Alarm alarm, Optional<MemberList> memberList) {
         String id = alarm.member().hex();
         String name = memberList
@@ -157,26 +153,23 @@ public final class LockApi implements AgentApi.Locks {
                         id,
                         name,
                         alarm.kind(),
-                        "Its backend file has reached etcd's quota. Until all such alarms are cleared, the whole"
-                                + " cluster rejects puts and new leases, so there is no restart lock either. Reads and"
-                                + " deletes work, and nothing was lost.",
-                        "Delete keys that are not needed, then: etcd-agentctl alarms clear --dry-run");
+                        "The database has reached its quota. Until all NOSPACE alarms are cleared, the cluster rejects puts and new leases, so the restart lock is unavailable. Reads and deletes still work, and no data was lost.",
+                        "Delete unneeded keys, then run: etcd-agentctl alarms clear --dry-run");
             case "CORRUPT" ->
                 new AlarmView(
                         id,
                         name,
                         alarm.kind(),
-                        "Its data differs from that of the others, so the cluster rejects writes.",
-                        "Do not disarm it. Replace the member whose data is wrong: etcd-agentctl health");
-            default ->
-                new AlarmView(
-                        id, name, alarm.kind(), "This agent does not know this alarm.", "See: etcdctl alarm list");
+                        "The member's data is inconsistent with the other members, so the cluster rejects writes.",
+                        "Do not disarm the alarm. Replace the corrupt member. To identify it: etcd-agentctl health");
+            default -> new AlarmView(id, name, alarm.kind(), "Unrecognized alarm type.", "See: etcdctl alarm list");
         };
     }
 
-    /** The error for requests that need data that the agents share in etcd, when it cannot be read. */
+    /** Translates a failure to read the coordination state. */
     static ApiException quorumUnavailable(CoordinationException failure) {
-        return ProblemType.UNAVAILABLE.toException(failure.getMessage()
-                + "; without a quorum lock, record and rollouts cannot be read; see: etcd-agentctl health");
+        return ProblemType.UNAVAILABLE.toException(
+                failure.getMessage()
+                        + ". The lock, the disruption record and rollouts require a quorum. To check the cluster: etcd-agentctl health");
     }
 }

@@ -25,10 +25,10 @@ import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 
-/** Starts operations on this node's member, cancels them, and lets clients follow them. */
+/** Starts, cancels and streams operations on the local member. */
 public final class OperationsApi implements AgentApi.Operations {
 
-    /** Shorter than clients wait for an answer. If the gates take longer, the operation itself finds out. */
+    /** Shorter than the client's request timeout. */
     private static final Duration GATE_CHECK_TIMEOUT = Duration.ofSeconds(4);
 
     private static final Duration CANCEL_TIMEOUT = Duration.ofSeconds(3);
@@ -37,7 +37,7 @@ public final class OperationsApi implements AgentApi.Operations {
     private final Consumer<List<GateView>> refusalListener;
     private final Executor gateExecutor;
 
-    /** @param refusalListener receives the gates that refuse a request before it becomes an operation */
+    /** Creates an instance that reports the failed gates of requests refused up front to {@code refusalListener}. */
     public OperationsApi(Operations operations, Consumer<List<GateView>> refusalListener, Executor gateExecutor) {
         this.operations = operations;
         this.refusalListener = refusalListener;
@@ -59,10 +59,9 @@ public final class OperationsApi implements AgentApi.Operations {
     }
 
     /**
-     * Refuses at once, with the closed gates, what the operation would refuse in a moment. If somebody else holds the
-     * restart lock, the request is let through and waits for its turn: what closes the gates now is most likely the
-     * holder's work. It is also let through if there is no answer in time, because the operation checks the gates
-     * itself.
+     * Fails fast if the operation would be refused by its gates. The request is admitted if another agent holds the
+     * restart lock, because that agent's operation is the likely cause of any failure. It is also admitted if the check
+     * times out, because the operation evaluates the gates itself.
      */
     private void checkGates(OperationRequest request) throws ApiException {
         if (request.dryRun() || !operations.hasAdmissionGates(request)) {
@@ -107,7 +106,7 @@ public final class OperationsApi implements AgentApi.Operations {
         }
     }
 
-    /** {@inheritDoc} Returns the operation once it has ended, or its current state after a few seconds. */
+    /** {@inheritDoc} Waits a few seconds for the operation to finish before returning its state. */
     @Override
     public OperationView cancel(String id, Caller caller) throws ApiException {
         try {

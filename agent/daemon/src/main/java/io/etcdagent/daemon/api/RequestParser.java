@@ -26,10 +26,9 @@ import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Reads the bodies of requests that change something, and refuses whatever makes no sense before anything is done.
+ * Parses and validates the bodies of mutating requests.
  *
- * <p>It is stricter than clients are with answers: an unknown field refuses the request, because if a misspelt
- * {@code dryRun} were skipped, etcd would be stopped.
+ * <p>Unknown fields are rejected, because ignoring a misspelled {@code dryRun} would stop etcd.
  */
 final class RequestParser {
 
@@ -48,20 +47,20 @@ final class RequestParser {
         checkReason(operation.reason());
         checkHook(operation.hook());
         checkSettle(operation.settleSeconds());
-        // Whether these gates can be overridden is checked later. Here only the reason is required.
+        // Whether the named gates can be overridden is checked later.
         require(
                 operation.overrides() == null
                         || operation.overrides().isEmpty()
                         || !normalizeReason(operation.reason()).isEmpty(),
-                "\"overrides\" need a \"reason\": it is kept for the audit.");
+                "\"overrides\" requires a \"reason\" for the audit log.");
         require(
                 operation.keepRevisions() == null
                         || (operation.kind() == OperationKind.CLEAR_ALARM && operation.keepRevisions() >= 0),
-                "\"keepRevisions\" is for clear-alarm, and 0 or more.");
+                "\"keepRevisions\" is only valid for clear-alarm and must not be negative.");
         require(
                 operation.kind() == OperationKind.REBUILD
                         || (operation.cluster() == null && operation.backup() == null),
-                "\"cluster\" and \"backup\" are for rebuild.");
+                "\"cluster\" and \"backup\" are only valid for rebuild.");
         return operation;
     }
 
@@ -72,18 +71,18 @@ final class RequestParser {
         checkSettle(rollout.settleSeconds());
         require(
                 rollout.hook() == null || rollout.kind() != RolloutKind.DEFRAGMENT,
-                "\"hook\" is for restarts: a defragmentation stops nothing.");
+                "\"hook\" is only valid for restarts.");
         require(
                 rollout.failureBudget() >= 0 && rollout.failureBudget() <= MAX_FAILURE_BUDGET,
                 "\"failureBudget\" must be between 0 and " + MAX_FAILURE_BUDGET + '.');
         String version = rollout.ifVersionOlderThan();
         require(
                 version == null || VERSION.matcher(version).matches(),
-                "\"ifVersionOlderThan\" must be a version of etcd, such as 3.5.0.");
+                "\"ifVersionOlderThan\" must be an etcd version, such as 3.5.0.");
         List<String> members = rollout.members();
         require(
                 members == null || !members.isEmpty(),
-                "\"members\" must name at least one member, or be left out for all.");
+                "\"members\" must not be empty. Omit it to select all voters.");
         return rollout;
     }
 
@@ -100,21 +99,20 @@ final class RequestParser {
     static UnlockRequest unlock(Request request) throws ApiException {
         UnlockRequest unlock = read(request, UnlockRequest.class);
         checkReason(unlock.reason());
-        require(!unlock.reason().isBlank(), "\"reason\" must say why the record is removed.");
+        require(!unlock.reason().isBlank(), "\"reason\" must not be blank.");
         return unlock;
     }
 
     static AcceptRollbackRequest acceptRollback(Request request) throws ApiException {
         AcceptRollbackRequest body = read(request, AcceptRollbackRequest.class);
         checkReason(body.reason());
-        require(!body.reason().isBlank(), "\"reason\" must say why the rollback is accepted.");
+        require(!body.reason().isBlank(), "\"reason\" must not be blank.");
         return body;
     }
 
     /**
-     * The idempotency key, if there is one, with a digest of the request. Requests with the same meaning must have the
-     * same digest, however they were written. So it is made from the agent's own JSON, which orders the fields and
-     * leaves out those without a value.
+     * Returns the idempotency key, if any, with a digest of the request. The digest is computed from the re-serialized
+     * body, so that it does not depend on field order, whitespace or explicit nulls.
      */
     static Optional<IdempotencyKey> idempotencyKey(Request request, Record body) throws ApiException {
         Optional<String> value = request.header(Routes.IDEMPOTENCY_KEY);
@@ -129,7 +127,7 @@ final class RequestParser {
             byte[] digest = MessageDigest.getInstance("SHA-256").digest(text.getBytes(StandardCharsets.UTF_8));
             return HexFormat.of().formatHex(digest);
         } catch (NoSuchAlgorithmException e) {
-            throw new IllegalStateException("every Java has SHA-256", e);
+            throw new IllegalStateException("SHA-256 is not available", e);
         }
     }
 
@@ -138,7 +136,7 @@ final class RequestParser {
             return Messages.readStrict(request.body().getBytes(StandardCharsets.UTF_8), type);
         } catch (MalformedMessageException e) {
             throw ProblemType.BAD_REQUEST.toException(
-                    "The request body cannot be read: " + e.getMessage() + ". Nothing was done.");
+                    "Cannot parse the request body: " + e.getMessage() + ". Nothing was changed.");
         }
     }
 
@@ -153,8 +151,8 @@ final class RequestParser {
     private static void checkHook(@Nullable String hook) throws ApiException {
         require(
                 hook == null || HOOK_NAME.matcher(hook).matches(),
-                "\"hook\" must name a file in /etc/etcd-agent/hooks.d: lower-case letters, digits, dot, underscore"
-                        + " and hyphen, the first a letter or a digit.");
+                "\"hook\" must name a file in /etc/etcd-agent/hooks.d. Names consist of lowercase letters, digits, dots, underscores"
+                        + " and hyphens, and start with a letter or a digit.");
     }
 
     private static void checkSettle(@Nullable Double seconds) throws ApiException {
@@ -163,14 +161,14 @@ final class RequestParser {
                 "\"settleSeconds\" must be between 0 and " + (int) MAX_SETTLE_SECONDS + '.');
     }
 
-    /** The reason as it is kept, after it was checked; empty if none was given. */
+    /** Returns the trimmed reason, or an empty string if none was given. */
     static String normalizeReason(@Nullable String reason) {
         return Objects.requireNonNullElse(reason, "").strip();
     }
 
     private static void require(boolean condition, String message) throws ApiException {
         if (!condition) {
-            throw ProblemType.BAD_REQUEST.toException(message + " Nothing was done.");
+            throw ProblemType.BAD_REQUEST.toException(message + " Nothing was changed.");
         }
     }
 }

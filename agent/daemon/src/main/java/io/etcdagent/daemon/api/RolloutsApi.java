@@ -18,13 +18,13 @@ import java.util.List;
 import java.util.Optional;
 import java.util.function.Consumer;
 
-/** Starts, changes and lists rollouts, and lets clients follow the current one. */
+/** Starts, changes, lists and streams rollouts. */
 public final class RolloutsApi implements AgentApi.Rollouts {
 
     private final Rollouts rollouts;
     private final Consumer<List<GateView>> refusalListener;
 
-    /** @param refusalListener receives the gates that refuse a rollout */
+    /** Creates an instance that reports the failed gates of refused rollouts to {@code refusalListener}. */
     public RolloutsApi(Rollouts rollouts, Consumer<List<GateView>> refusalListener) {
         this.rollouts = rollouts;
         this.refusalListener = refusalListener;
@@ -69,16 +69,14 @@ public final class RolloutsApi implements AgentApi.Rollouts {
     public RolloutView rollout() throws ApiException {
         try {
             return rollouts.read()
-                    .orElseThrow(() -> ProblemType.NOT_FOUND.toException("this cluster has never had a rollout"));
+                    .orElseThrow(
+                            () -> ProblemType.NOT_FOUND.toException("No rollout has been started in this cluster."));
         } catch (CoordinationException e) {
             throw toApiException(e);
         }
     }
 
-    /**
-     * A rollout that this agent cannot understand is a conflict. Any other failure to read it means that there is no
-     * quorum.
-     */
+    /** Maps a rollout in an unsupported format to a conflict, and any other failure to a missing quorum. */
     private static ApiException toApiException(CoordinationException failure) {
         return failure instanceof CoordinationException.UnsupportedFormatException
                 ? ProblemType.CONFLICT.toException(failure.getMessage())
@@ -93,7 +91,7 @@ public final class RolloutsApi implements AgentApi.Rollouts {
         return rollouts.subscribe(subscription::send);
     }
 
-    /** One client that follows one rollout. */
+    /** A client's subscription to one rollout. */
     static final class RolloutSubscription {
 
         private final String id;
@@ -101,16 +99,14 @@ public final class RolloutsApi implements AgentApi.Rollouts {
         private long lastRevision;
         private boolean ended;
 
-        /** Sends nothing yet. */
         RolloutSubscription(String id, Subscriber<? super RolloutView> subscriber) {
             this.id = id;
             this.subscriber = subscriber;
         }
 
         /**
-         * Sends the subscriber a new state of its rollout. The stream ends when the rollout has ended or is paused, or
-         * when another rollout has taken its place. Older states than the last one are skipped: the agent may have read
-         * them before the subscriber came.
+         * Forwards a state, and completes the stream if the rollout is idle or has been replaced by another. Outdated
+         * states are skipped, because the agent may have read them before the subscription started.
          */
         void send(RolloutView rollout) {
             if (ended || rollout.revision() < lastRevision) {

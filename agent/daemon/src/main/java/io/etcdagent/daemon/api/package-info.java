@@ -1,7 +1,6 @@
 /**
- * The agent's answers to requests. {@link AgentRoutes} lists the routes, {@link AgentApi} says what the agent can be
- * asked, and the other classes whose names end in {@code Api} answer that. This package knows nothing about
- * connections.
+ * Implements the API independently of the transport. {@link AgentRoutes} defines the routes, {@link AgentApi} declares
+ * the services that they call, and the other {@code *Api} classes implement those services.
  */
 @NullMarked
 package io.etcdagent.daemon.api;

@@ -2,7 +2,7 @@ package io.etcdagent.daemon.data;
 
 import java.io.IOException;
 
-/** The client has left, or has read nothing for too long. */
+/** Thrown when the client has disconnected or stopped reading. */
 public class ClientDisconnectedException extends IOException {
 
     private static final long serialVersionUID = 1;

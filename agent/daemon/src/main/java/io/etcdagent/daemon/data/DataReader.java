@@ -29,27 +29,25 @@ import java.util.List;
 import java.util.concurrent.Semaphore;
 
 /**
- * Answers queries about the data, each to an {@link Output}. If an {@link EtcdException} comes before anything was
- * written, there is no answer. If it comes later, the answer is incomplete.
+ * Executes data queries and writes the results to an {@link Output}. If an {@link EtcdException} is thrown after the
+ * first write, the output is incomplete.
  */
 public final class DataReader {
 
     /**
-     * How many answers can be written at a time: this many reads, and {@link #MAX_WATCHES} watches. They must fit into
-     * the agent's heap of 32 MiB. The agent itself needs some 10 MiB, and the young generation takes 3 MiB, in which no
-     * long page fits. That leaves 19 MiB. A scan holds pages of 2.5 MiB and tables of 2 MiB. Leases hold less: a list
-     * of 2 MiB with its ids, or one lease of 1 MiB. A snapshot holds hardly anything, and a watch one response of 2 MiB.
-     * So the maximum is 3 * 4.5 + 2 * 2 = 17.5 MiB.
+     * The concurrency limits are derived from the 32 MiB heap. The agent itself needs about 10 MiB, and the 3 MiB young
+     * generation cannot hold a large page, which leaves 19 MiB. A scan holds 2.5 MiB of pages and 2 MiB of tables. A
+     * lease listing holds less: 2 MiB of IDs, or 1 MiB for a single lease. A snapshot holds almost nothing, and a watch
+     * holds one 2 MiB response. The worst case is 3 * 4.5 + 2 * 2 = 17.5 MiB.
      *
-     * <p>Watches have a limit of their own: they may last for days, and must leave memory and threads for other
-     * requests.
+     * <p>Watches have a separate limit, because they can run for days and must not starve other reads.
      */
     private static final int MAX_READS = 3;
 
     /** See {@link #MAX_READS}. */
     private static final int MAX_WATCHES = 2;
 
-    /** The memory for tables. If there are more, the smallest ones are shown as one. */
+    /** The memory budget for tables. Beyond it, the smallest tables are merged. */
     private static final long MAX_TABLES_BYTES = 2 << 20;
 
     private static final Duration FIRST_PAGE_TIMEOUT = Duration.ofSeconds(8);
@@ -59,10 +57,10 @@ public final class DataReader {
 
     private static final byte[] NO_RANGE_END = {};
 
-    /** A query about the data. */
+    /** A data query. */
     public sealed interface Query {
 
-        /** Whether one member may answer from its own state, which may be stale but needs no quorum. */
+        /** Returns whether the read is serializable, which needs no quorum but may return stale data. */
         default boolean stale() {
             return true;
         }
@@ -71,64 +69,64 @@ public final class DataReader {
     /**
      * Lists keys.
      *
-     * @param prefix the prefix of the keys, may be empty
-     * @param revision reads the store as it was at this revision, 0 for now
-     * @param keysOnly leaves out the values, so their sizes are not known either
-     * @param valueBytes how many bytes of each value to show at most, 0 for none
+     * @param prefix the key prefix, which may be empty
+     * @param revision the revision to read at, or 0 for the current revision
+     * @param keysOnly whether to omit values and their sizes
+     * @param valueBytes the maximum number of bytes to return per value
      */
-    @SuppressWarnings("ArrayRecordComponent") // never compared, and nobody else has the arrays
+    @SuppressWarnings("ArrayRecordComponent") // The arrays are never compared or shared.
     public record KeysQuery(byte[] prefix, long revision, boolean stale, boolean keysOnly, int valueBytes)
             implements Query {}
 
     /**
-     * Shows one key, or nothing if it does not exist; see {@link KeysQuery}.
+     * Reads a single key, if it exists. See {@link KeysQuery} for the other parameters.
      *
-     * @param key at least one byte
+     * @param key a non-empty key
      */
     @SuppressWarnings("ArrayRecordComponent") // see KeysQuery
     public record KeyQuery(byte[] key, long revision, boolean stale, int valueBytes) implements Query {}
 
     /**
-     * Counts keys and their sizes by tables; see {@link KeysQuery}.
+     * Aggregates key counts and sizes by prefix. See {@link KeysQuery} for the other parameters.
      *
-     * @param depth how many levels of tables to show below the prefix
+     * @param depth the number of levels below the prefix
      */
     @SuppressWarnings("ArrayRecordComponent") // see KeysQuery
     public record TablesQuery(byte[] prefix, int depth, long revision, boolean stale) implements Query {}
 
     /**
-     * Lists all leases, each with what the leader knows about it.
+     * Lists all leases.
      *
-     * @param stale shows only the ids, as one member knows them; only the leader knows more
+     * @param stale whether to return only the IDs from one member. The details are available only from the leader
      */
     public record LeasesQuery(boolean stale) implements Query {}
 
     /**
-     * Shows changes for as long as the client stays; see {@link KeysQuery}.
+     * Streams changes until the client disconnects. See {@link KeysQuery} for the other parameters.
      *
-     * @param revision the first revision whose changes to show, 0 for changes from now on
+     * @param revision the revision to start from, or 0 for new changes only
      */
     @SuppressWarnings("ArrayRecordComponent") // see KeysQuery
     public record WatchQuery(byte[] prefix, long revision, int valueBytes) implements Query {}
 
     /**
-     * Sends the snapshot of one member: its whole backend file, followed by the 32 bytes of its SHA-256.
+     * Streams a member's database file, followed by its 32-byte SHA-256.
      *
-     * @param member its name or id; empty for the local one
+     * @param member the member name or ID, or empty for the local member
      */
     public record SnapshotQuery(String member) implements Query {}
 
-    /** There is no memory for another answer at the moment. Nothing was read. */
+    /** Thrown before anything is read when a concurrency limit is reached. */
     public static final class TooManyReadsException extends Exception {
 
         private static final long serialVersionUID = 1;
 
-        private TooManyReadsException(String kind) {
-            super("As many " + kind + " are running as this agent allows at a time");
+private TooManyReadsException(String message) {
+super(message);
         }
     }
 
-    /** Finds a member by its name or id, or the local one if the text is empty. */
+    /** Resolves a member name or ID. An empty string selects the local member. */
     public interface MemberFinder {
 
         /** Throws {@link EtcdException.Kind#NOT_FOUND} if there is no such member. */
@@ -142,9 +140,9 @@ public final class DataReader {
     private final Semaphore watchPermits = new Semaphore(MAX_WATCHES);
 
     /**
-     * Reads from these members.
+     * Creates a reader.
      *
-     * @param members tries the local member first
+     * @param members the members to read from, local member first
      */
     public DataReader(EtcdFailover members, MemberFinder finder) {
         this(members, finder, PagePlanner.PageSizes.DEFAULT);
@@ -189,13 +187,11 @@ public final class DataReader {
                 (keys, lines) -> keys.scan((key, hasValue) -> lines.writeKey(key, hasValue, query.valueBytes())));
     }
 
-    /** Writes the tables, the largest first, each followed by the tables within it. */
-    void tables(TablesQuery query, Output output)
-            throws EtcdException, ClientDisconnectedException, TooManyReadsException {
+    /** Writes the tables largest first, each followed by its children. */
+    void tables(TablesQuery query, Output output) throws EtcdException, ClientDisconnectedException, TooManyReadsException {
         scan(prefixRange(query.prefix(), query.revision(), query.stale(), false), output, (keys, lines) -> {
             PrefixSizes prefixSizes = new PrefixSizes(query.prefix(), query.depth(), MAX_TABLES_BYTES);
-            keys.scan((key, hasValue) -> prefixSizes.add(
-                    key.key(), (long) key.key().length + key.value().size(), key.modRevision()));
+            keys.scan((key, hasValue) -> prefixSizes.add(key.key(), (long) key.key().length + key.value().size(), key.modRevision()));
             List<PrefixSizes.Size> tables = prefixSizes.finish();
             for (PrefixSizes.Size table : tables) {
                 lines.writeLine(InspectLine.of(new TableView(
@@ -229,8 +225,8 @@ public final class DataReader {
     }
 
     /**
-     * Writes one page of changes. This is a method of its own so that the page can be freed while {@code watch} waits
-     * for the next one.
+     * Writes one page of changes. A separate method, so that the page can be garbage collected while {@code watch}
+     * waits for the next one.
      */
     private static void write(WatchBatch changes, int valueBytes, JsonLinesWriter lines)
             throws ClientDisconnectedException {
@@ -258,7 +254,7 @@ public final class DataReader {
                 try {
                     if (stale) {
                         lines.writeLine(InspectLine.of(
-                                new LeaseView(lease.hex(), null, null, null, "only the leader knows more about it")));
+                                new LeaseView(lease.hex(), null, null, null, "details are only available from the leader")));
                     } else {
                         write(member.lease(lease, CALL_TIMEOUT), lines);
                     }
@@ -268,7 +264,7 @@ public final class DataReader {
                     if (e.kind() != EtcdException.Kind.NOT_FOUND) {
                         throw e;
                     }
-                    // The lease has expired since the list was made, so it is left out.
+                    // The lease expired after it was listed.
                 }
             }
             lines.writeTrailer(written);
@@ -284,7 +280,7 @@ public final class DataReader {
                     lease.granted().toSeconds(),
                     lease.remaining().toSeconds(),
                     null,
-                    "it has more keys than the agent reads from etcd at once")));
+                    "too many keys to list")));
         }
     }
 
@@ -304,12 +300,12 @@ public final class DataReader {
             } catch (ClientDisconnectedException e) {
                 throw e;
             } catch (IOException e) {
-                throw new UncheckedIOException("the output throws nothing else", e);
+                throw new UncheckedIOException("Unexpected I/O error while forwarding a snapshot", e);
             }
         });
     }
 
-    /** Passes on a snapshot, and announces its length before the first part. */
+    /** Forwards a snapshot, and sets the content length before the first chunk. */
     private static final class SnapshotForwarder implements SnapshotReceiver {
 
         private final Output output;
@@ -332,7 +328,7 @@ public final class DataReader {
         }
     }
 
-    /** A read or a watch, which needs memory as long as it runs. */
+    /** A read or watch that holds memory while it runs. */
     private interface ReadTask {
         void run() throws EtcdException, ClientDisconnectedException;
     }
@@ -340,7 +336,7 @@ public final class DataReader {
     private void runWithPermit(Semaphore permits, ReadTask task)
             throws EtcdException, ClientDisconnectedException, TooManyReadsException {
         if (!permits.tryAcquire()) {
-            throw new TooManyReadsException(permits == watchPermits ? "watches" : "reads of the data");
+            throw new TooManyReadsException(permits == watchPermits ? "Too many open watches (limit: " + MAX_WATCHES + ")." : "Too many concurrent data reads (limit: " + MAX_READS + ").");
         }
         try {
             task.run();
@@ -354,10 +350,10 @@ public final class DataReader {
         return new PageRequest(from, KeyPage.prefixEnd(prefix), 0, revision, stale, keysOnly);
     }
 
-    /** Writes the answer from the keys of a scan. */
+    /** Writes the lines between the header and the trailer of a scan. */
     private interface ScanWriter {
 
-        /** Returns how many lines it wrote. */
+        /** Returns the number of lines written. */
         long write(KeyScanner scanner, JsonLinesWriter lines) throws EtcdException, ClientDisconnectedException;
     }
 
@@ -372,7 +368,7 @@ public final class DataReader {
                 lines.writeHeader(scanner.header());
                 lines.writeTrailer(writer.write(scanner, lines));
             } catch (EtcdException e) {
-                // The next line will say why the answer ends here.
+                // Flush, so that the problem line follows everything written so far.
                 lines.flush();
                 throw e.kind() == EtcdException.Kind.COMPACTED ? withOldestRevision(e, range.from()) : e;
             }
@@ -380,8 +376,8 @@ public final class DataReader {
     }
 
     /**
-     * Adds the oldest revision that still exists, if this user may watch the keys. Only a watch reveals it: etcd names
-     * it when it cancels a watch that starts before it.
+     * Adds the oldest available revision, provided that the user may watch the keys. etcd reveals it only when
+     * canceling a watch that starts at a compacted revision.
      */
     private EtcdException withOldestRevision(EtcdException compacted, byte[] prefix) {
         try (WatchStream changes =

@@ -15,54 +15,53 @@ import java.nio.charset.StandardCharsets;
 import java.util.Base64;
 
 /**
- * Writes the lines of an answer, each an {@link InspectLine}. Lines with keys are composed here, piece by piece from
- * what etcd sent: there may be millions of them, and there is no memory for a second copy of a long value, or of all
- * keys of a lease.
+ * Writes {@link InspectLine}s as JSON lines. Lines with keys are encoded by hand and incrementally, because there may
+ * be millions of them, and there is no memory for a second copy of a large value or of a lease's keys.
  *
- * <p>Except within very long lines, output is sent only at the end of a line. So if the answer fails, another line can
- * still say why.
+ * <p>Except for very long lines, output is flushed only at line boundaries, so that a problem line can follow after a
+ * failure.
  */
 final class JsonLinesWriter {
 
     private static final int FLUSH_BYTES = 32 * 1024;
 
-    /** A multiple of three bytes, so that the base64 texts of the pieces can be joined. */
+    /** A multiple of three, so that the base64 chunks can be concatenated without padding. */
     private static final int BASE64_CHUNK_BYTES = 3 * 4096;
 
     private final Output output;
     private final byte[] buffer = new byte[2 * FLUSH_BYTES];
     private int position;
 
-    /** Whether a part of the current line was already sent. */
+    /** Whether part of the current line has already been flushed. */
     private boolean lineWasSplit;
 
     JsonLinesWriter(Output output) {
         this.output = output;
     }
 
-    /** Writes the first line, and sends it at once. */
+    /** Writes and flushes the first line. */
     void writeHeader(InspectHeader header) throws ClientDisconnectedException {
         writeLine(InspectLine.of(header));
         flush();
     }
 
-    /** Writes the last line of a complete answer. */
+    /** Writes and flushes the last line of a complete response. */
     void writeTrailer(long count) throws ClientDisconnectedException {
         writeLine(InspectLine.of(new InspectTrailer(count)));
         flush();
     }
 
-    /** Writes a line of a kind that is not frequent. */
+    /** Writes a line with the general JSON serializer, which is too slow for keys. */
     void writeLine(InspectLine line) throws ClientDisconnectedException {
         writeBytes(Messages.toBytes(line));
         endLine();
     }
 
     /**
-     * Writes a key.
+     * Writes a key line.
      *
-     * @param hasValue whether its value, and so its size, is known
-     * @param valueBytes how many bytes of the value to write at most, 0 for none
+     * @param hasValue whether the value and its size are available
+     * @param valueBytes the maximum number of value bytes to write
      */
     void writeKey(KeyEntry key, boolean hasValue, int valueBytes) throws ClientDisconnectedException {
         writeAscii("{\"key\":");
@@ -71,7 +70,7 @@ final class JsonLinesWriter {
         endLine();
     }
 
-    /** Writes the current change of a page. */
+    /** Writes the current event of a page. */
     void writeEvent(WatchBatch changes, int valueBytes) throws ClientDisconnectedException {
         EventKind kind = changes.isDelete() ? EventKind.DELETE : EventKind.PUT;
         writeAscii("{\"event\":{\"kind\":\"" + kind.wireName() + "\",\"key\":");
@@ -80,7 +79,7 @@ final class JsonLinesWriter {
         endLine();
     }
 
-    /** Writes a lease whose keys are known. */
+    /** Writes a lease with its keys. */
     void writeLease(LeaseInfo lease) throws ClientDisconnectedException {
         writeAscii("{\"lease\":{\"id\":\"" + lease.id().hex() + "\",\"grantedSeconds\":"
                 + lease.granted().toSeconds() + ",\"remainingSeconds\":"
@@ -129,7 +128,7 @@ final class JsonLinesWriter {
             writeBytes(ascii.getBytes(StandardCharsets.US_ASCII));
             return;
         }
-        // Without a second array, because there are several of these texts for each of millions of keys.
+        // Avoid allocating an array, because this runs several times per key.
         for (int i = 0; i < ascii.length(); i++) {
             buffer[position++] = (byte) ascii.charAt(i);
         }
@@ -156,7 +155,6 @@ final class JsonLinesWriter {
         }
     }
 
-    /** Sends everything that was written so far. */
     void flush() throws ClientDisconnectedException {
         if (position > 0) {
             output.write(buffer, 0, position);

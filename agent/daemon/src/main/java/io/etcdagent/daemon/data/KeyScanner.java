@@ -1,5 +1,7 @@
 package io.etcdagent.daemon.data;
 
+import java.util.Objects;
+import org.jspecify.annotations.Nullable;
 import io.etcdagent.daemon.etcd.EtcdConnection;
 import io.etcdagent.daemon.etcd.EtcdConnection.PageRequest;
 import io.etcdagent.daemon.etcd.EtcdException;
@@ -12,28 +14,28 @@ import java.util.concurrent.ExecutionException;
 import java.util.concurrent.FutureTask;
 
 /**
- * Reads a range of keys from one member, page by page, at the revision of the first page. No more than two pages are in
- * memory at a time, and only one if it is long.
+ * Reads a key range from one member in pages, all at the revision of the first page. At most two pages are in memory at
+ * a time, or one if it is large.
  *
- * <p>Only the first page may need a quorum. The member has then applied that revision, and can answer the rest from its
- * own state.
+ * <p>Only the first page may require a quorum. After that, the member has applied the revision, so the remaining pages
+ * use serializable reads.
  */
 final class KeyScanner {
 
     private static final Duration PAGE_TIMEOUT = Duration.ofSeconds(30);
     private static final byte[] NO_KEY = {};
 
-    /** A page is long if it is larger than this part of the limit. There is not enough memory for one more. */
+    /** The next page is prefetched only if the current one is at most 1/4 of the maximum size. */
     private static final int PREFETCH_DIVISOR = 4;
 
-    /** Receives the keys, one after the other. */
+    /** Receives the scanned keys in order. */
     @FunctionalInterface
     interface Visitor {
 
         /**
-         * Receives a key. Do not keep it.
+         * Visits a key. The entry must not be retained.
          *
-         * @param hasValue false if no values were requested, or if key and value are longer than a page may be
+         * @param hasValue false if values were not requested, or if the key and value exceed the maximum page size
          */
         void visit(KeyEntry visit, boolean hasValue) throws ClientDisconnectedException;
     }
@@ -43,7 +45,7 @@ final class KeyScanner {
     private final Output output;
     private final PagePlanner planner;
     private final int maxPageBytes;
-    private Optional<Page> page = Optional.empty();
+    private @NullablePage page;
     private long revision;
 
     private record Page(KeyPage keys, boolean hasValues) {}
@@ -57,31 +59,31 @@ final class KeyScanner {
     }
 
     /**
-     * Reads the first page.
+     * Opens a scan by reading the first page.
      *
-     * @param range everything to read; its limit is ignored
-     * @param output if its client leaves, the request for the current page is cancelled
-     * @param timeout for the first page
+     * @param range the range to read. Its limit is ignored
+     * @param output the output whose disconnection cancels the pending request
+     * @param timeout the timeout for the first page
      */
     static KeyScanner open(
             EtcdConnection member, PageRequest range, PagePlanner.PageSizes sizes, Output output, Duration timeout)
             throws EtcdException {
         KeyScanner scanner = new KeyScanner(member, range, sizes, output);
         Page first = scanner.read(range.revision(), range.serializable(), timeout);
-        scanner.page = Optional.of(first);
+        scanner.page =first;
         scanner.revision = range.revision() == 0 ? first.keys().revision() : range.revision();
         return scanner;
     }
 
-    /** The member that answers, and the revision. */
+    /** Returns the header line. Must be called before {@link #scan}. */
     InspectHeader header() {
-        KeyPage first = page.orElseThrow().keys();
+        KeyPage first = Objects.requireNonNull(page).keys();
         return new InspectHeader(first.cluster().hex(), first.member().hex(), revision, range.serializable());
     }
 
     /**
-     * Passes every key to the visitor. Call this once. etcd already makes the next page while the visitor gets the keys
-     * of this one, which saves a sixth of the time.
+     * Passes every key to the visitor. May be called only once. The next page is prefetched while the current one is
+     * visited, which saves a sixth of the time.
      *
      * @return the number of keys
      */
@@ -90,26 +92,26 @@ final class KeyScanner {
         while (true) {
             boolean lastPage = planner.done();
             FutureTask<Page> nextPage = new FutureTask<>(() -> read(revision, true, PAGE_TIMEOUT));
-            if (!lastPage && page.orElseThrow().keys().length() <= maxPageBytes / PREFETCH_DIVISOR) {
+            if (!lastPage && Objects.requireNonNull(page).keys().length() <= maxPageBytes / PREFETCH_DIVISOR) {
                 new Thread(nextPage, "next-page").start();
             }
             count += visitPage(visitor);
             if (lastPage) {
                 return count;
             }
-            // Reads the page on this thread, unless the other one does.
+            // No-op if the prefetch thread has already started the task.
             nextPage.run();
-            page = Optional.of(await(nextPage));
+            page =await(nextPage);
         }
     }
 
     /**
-     * Passes on one page. This is a method of its own so that the page can be freed while {@code run} waits for the
+     * Visits one page. A separate method, so that the page can be garbage collected while {@code scan} waits for the
      * next one.
      */
     private int visitPage(Visitor visitor) throws ClientDisconnectedException {
-        Page current = page.orElseThrow();
-        page = Optional.empty();
+        Page current = Objects.requireNonNull(page);
+        page = null;
         for (int i = 0; i < current.keys().size(); i++) {
             visitor.visit(current.keys().entry(i), current.hasValues());
         }
@@ -129,11 +131,11 @@ final class KeyScanner {
             if (e.getCause() instanceof Error error) {
                 throw error;
             }
-            throw new IllegalStateException("reading keys had an internal error", e.getCause());
+            throw new IllegalStateException("Internal error while reading keys", e.getCause());
         }
     }
 
-    /** Reads the next page. If it is too long, tries shorter ones, and at last a single key without its value. */
+    /** Reads the next page. If it is too large, retries with fewer keys, and finally without values. */
     private Page read(long readRevision, boolean serializable, Duration timeout) throws EtcdException {
         boolean hasValues = !range.keysOnly();
         while (true) {
@@ -164,8 +166,8 @@ final class KeyScanner {
                 if (!hasValues) {
                     throw new EtcdException(
                             EtcdException.Kind.REFUSED,
-                            member.endpoint() + ": a key is longer than " + maxPageBytes
-                                    + " bytes, which is more than can be shown");
+                            member.endpoint() + ": a key exceeds the limit of " + maxPageBytes
+                                    + " bytes");
                 }
                 hasValues = false;
             }

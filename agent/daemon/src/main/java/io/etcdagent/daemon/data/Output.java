@@ -1,22 +1,21 @@
 package io.etcdagent.daemon.data;
 
-/** Where an answer is written, as fast as the client reads it. For one writing thread. */
+/** The destination of a streamed response, with backpressure. Only one thread may write to it. */
 public interface Output {
 
     /**
-     * Writes these bytes. Blocks while too many earlier ones are still to be sent. The array may be changed again when
-     * this returns.
+     * Writes bytes, blocking while too much earlier data is unsent. The array may be reused after this returns.
      *
-     * @throws ClientDisconnectedException if the client has left
+     * @throws ClientDisconnectedException if the client has disconnected
      */
     void write(byte[] bytes, int offset, int length) throws ClientDisconnectedException;
 
-    /** Announces the total number of bytes, before the first write. */
+    /** Sets the total length. Must be called before the first write. */
     void setContentLength(long bytes);
 
     /**
-     * Runs a task when the answer has ended, above all because the client has left. Replaces the task that was set
-     * before. It may run on any thread, at once, and perhaps twice.
+     * Sets the callback to run when the client disconnects or the response ends, replacing any previous one. The
+     * callback may run immediately, on any thread, and more than once.
      */
     void onDisconnect(Runnable callback);
 }

@@ -4,19 +4,18 @@ import io.etcdagent.daemon.etcd.KeyPage;
 import java.util.Arrays;
 
 /**
- * Decides which keys to request next, page by page, until the whole range was read.
+ * Plans the page requests for scanning a key range.
  *
- * <p>For each response etcd counts all keys up to the end of the requested range, whatever the limit is. If each page
- * requested everything up to the end of a large range, the total time would grow with the square of the number of keys.
- * So each page requests only a <em>block</em>: the keys that share their first {@link #depth} bytes with the first
- * requested key. The block becomes smaller if it holds many pages, and larger if it holds less than half a page. A
- * wrong guess only costs time.
+ * <p>For each request, etcd counts all keys up to the end of the requested range, regardless of the limit. Requesting
+ * the entire remaining range for every page would therefore take quadratic time. Instead, each request covers only a
+ * <em>block</em>: the keys that share their first {@link #depth} bytes with the start key. The block is narrowed if it
+ * spans many pages, and widened if it holds less than half a page. A poor estimate affects only performance.
  *
- * <p>Invariant: all keys of the range before {@link #from} were read, and none at or after it.
+ * <p>Invariant: all keys in the range before {@link #from} have been read, and none at or after it.
  */
 final class PagePlanner {
 
-    /** As the end of a range it means no end, and as the start the first possible key, as in etcd's protocol. */
+    /** As in etcd's API, the lowest possible start key, or an unbounded range end. */
     static final byte[] ZERO = {0};
 
     private static final int MAX_PAGES_PER_BLOCK = 8;
@@ -24,19 +23,19 @@ final class PagePlanner {
     private static final int SHRINK_DIVISOR = 16;
 
     /**
-     * The sizes of pages.
+     * The page size limits.
      *
-     * @param initialKeys number of keys in the first page, when the size of the values is not known yet
-     * @param maxKeys maximum number of keys in a page
-     * @param targetBytes the size to aim for
-     * @param maxBytes the maximum size; if a page is longer, smaller ones are requested
+     * @param initialKeys the number of keys in the first page, before any value sizes have been observed
+     * @param maxKeys the maximum number of keys per page
+     * @param targetBytes the target page size
+     * @param maxBytes the maximum page size. A larger page is requested again with fewer keys
      */
     record PageSizes(int initialKeys, int maxKeys, int targetBytes, int maxBytes) {
 
         /**
-         * For a heap of 32 MiB. The maximum number of keys limits how much etcd reads in vain for a page that turns out
-         * too long, which happens if large values follow small ones. The maximum size has room for the largest key and
-         * value that etcd accepts by default ({@code --max-request-bytes}, 1.5 MiB).
+         * Sized for a 32 MiB heap. The key limit bounds the work wasted on an oversized page, which occurs when large
+         * values follow small ones. The byte limit fits the largest request that etcd accepts by default ({@code
+         * --max-request-bytes}, 1.5 MiB).
          */
         static final PageSizes DEFAULT = new PageSizes(16, 2048, 256 * 1024, 2 << 20);
     }
@@ -46,13 +45,13 @@ final class PagePlanner {
     private byte[] from;
     private int depth;
 
-    /** By how many bytes {@link #depth} shrinks after a small block. Doubles with each small block in a row. */
+    /** The amount by which {@link #depth} decreases after a small block. Doubles with each consecutive one. */
     private int depthStep = 1;
 
     private int limit;
     private boolean done;
 
-    /** @param end the first key after the range, {@link #ZERO} for no end */
+    /** Creates a planner for the range [from, end), where an end of {@link #ZERO} means unbounded. */
     PagePlanner(byte[] from, byte[] end, PageSizes sizes) {
         this.from = from;
         this.end = end;
@@ -64,12 +63,12 @@ final class PagePlanner {
         return done;
     }
 
-    /** The first key to request. */
+    /** Returns the start key of the next request. */
     byte[] from() {
         return from;
     }
 
-    /** The end of the range to request. */
+    /** Returns the range end of the next request. */
     byte[] blockEnd() {
         if (depth == 0) {
             return end;
@@ -83,24 +82,24 @@ final class PagePlanner {
         return Arrays.equals(end, ZERO);
     }
 
-    /** The number of keys to request. */
+    /** Returns the key limit of the next request. */
     int limit() {
         return limit;
     }
 
     /**
-     * Takes note of a page that was read.
+     * Advances past a page and adapts the block and the limit.
      *
-     * @param keys the number of keys in it
-     * @param first its first key, if there is one
-     * @param last its last key, if there is one
-     * @param bytes its size
+     * @param keys the number of keys in the page
+     * @param first the first key of the page, if any
+     * @param last the last key of the page, if any
+     * @param bytes the page size
      * @param more whether the block has more keys
      * @param count the number of keys in the block
      */
     void recordPage(int keys, byte[] first, byte[] last, int bytes, boolean more, long count) {
         if (more) {
-            // The next possible key is the last one plus a zero byte.
+            // The successor of a key is the key followed by a zero byte.
             from = Arrays.copyOf(last, last.length + 1);
             depthStep = 1;
             if (count > (long) MAX_PAGES_PER_BLOCK * limit) {
@@ -122,9 +121,9 @@ final class PagePlanner {
     }
 
     /**
-     * Takes note of a page that was too long.
+     * Reduces the limit after an oversized page.
      *
-     * @return whether fewer keys can be requested
+     * @return false if the limit was already one key
      */
     boolean shrink() {
         boolean canShrink = limit > 1;

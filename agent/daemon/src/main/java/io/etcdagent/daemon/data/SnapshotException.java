@@ -3,7 +3,7 @@ package io.etcdagent.daemon.data;
 import java.util.Objects;
 import org.jspecify.annotations.Nullable;
 
-/** A snapshot could not be taken, or is not valid. The message is for operators. */
+/** Thrown when a snapshot cannot be taken or is invalid. The message is user-facing. */
 public final class SnapshotException extends Exception {
 
     private static final long serialVersionUID = 1;
@@ -16,7 +16,7 @@ public final class SnapshotException extends Exception {
         super(message, cause);
     }
 
-    /** Never null, unlike that of other exceptions. */
+    /** Returns the message, which is never null. */
     @Override
     public String getMessage() {
         return Objects.requireNonNull(super.getMessage());

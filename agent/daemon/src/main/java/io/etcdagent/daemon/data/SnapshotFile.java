@@ -21,16 +21,15 @@ import java.util.Optional;
 import java.util.Set;
 
 /**
- * A file for a snapshot of a member. The file exists only once the snapshot is complete and verified. Until then the
- * bytes are in a file beside it, whose name ends in {@code .part}. A snapshot contains all data of the cluster, so only
- * its owner may read the file.
+ * Saves a member's snapshot to a file. The data is written to a {@code .part} file, which is renamed once it is
+ * complete and verified. The file is readable only by its owner, because it contains all data of the cluster.
  */
 public final class SnapshotFile {
 
-    /** Space to leave free on the disk, because others write to it, too. */
+    /** The disk space to leave free for other writers. */
     private static final long MIN_FREE_BYTES = 16L << 20;
 
-    /** For 8 GiB, the largest file that etcd is made for, over a network that is ten times slower than disks. */
+    /** Enough for 8 GiB, etcd's recommended maximum, over a network that is ten times slower than a disk. */
     private static final Duration SNAPSHOT_TIMEOUT = Duration.ofHours(1);
 
     private static final Duration IDLE_TIMEOUT = Duration.ofSeconds(30);
@@ -38,43 +37,39 @@ public final class SnapshotFile {
     private final Path path;
     private final Path directory;
 
-    /** @param path an absolute path; its directory must exist */
+    /** Creates an instance for an absolute path in an existing directory. */
     public SnapshotFile(Path path) {
         this.path = path;
         Path parent = path.getParent();
         if (parent == null) {
-            throw new IllegalArgumentException(path + " has no directory");
+            throw new IllegalArgumentException(path + " has no parent directory");
         }
         this.directory = parent;
     }
 
     /**
-     * A complete snapshot on the disk, which was verified.
+     * A complete and verified snapshot on disk.
      *
-     * @param bytes the size of the file: the backend file and the 32 bytes after it
-     * @param sha256 of the whole file in lower-case hexadecimal, as {@code sha256sum} prints it
+     * @param bytes the file size, including the 32-byte checksum
+     * @param sha256 the SHA-256 of the whole file, as printed by {@code sha256sum}
      */
     public record VerifiedSnapshot(Path path, long bytes, String sha256) {}
 
     /**
-     * Takes a snapshot of a member. Deletes the {@code .part} file of an earlier attempt first.
+     * Takes a snapshot of a member, replacing the {@code .part} file of any previous attempt.
      *
-     * @param onProgress called whenever data has arrived
-     * @throws SnapshotException if the snapshot was not taken, or is not valid; then the file does not exist
+     * @param onProgress called whenever data arrives
+     * @throws SnapshotException if the snapshot fails or is invalid, in which case no file is created
      */
     public VerifiedSnapshot take(EtcdConnection member, Runnable onProgress) throws SnapshotException {
         return take(member, SNAPSHOT_TIMEOUT, IDLE_TIMEOUT, onProgress);
     }
 
-    /**
-     * @param timeout for the whole snapshot
-     * @param idleTimeout how long the member may send nothing
-     */
     VerifiedSnapshot take(EtcdConnection member, Duration timeout, Duration idleTimeout, Runnable onProgress)
             throws SnapshotException {
         if (Files.exists(path, LinkOption.NOFOLLOW_LINKS)) {
-            throw new SnapshotException("no snapshot was taken: the file " + path
-                    + " already exists; choose another name, or move that file away");
+            throw new SnapshotException("cannot save the snapshot: " + path
+                    + " already exists");
         }
         Path partFile = directory.resolve(path.getFileName() + ".part");
         try {
@@ -90,18 +85,18 @@ public final class SnapshotFile {
                 Files.deleteIfExists(partFile);
             }
         } catch (EtcdException e) {
-            throw new SnapshotException("no snapshot was taken: " + e.getMessage(), e);
+            throw new SnapshotException("cannot take a snapshot: " + e.getMessage(), e);
         } catch (SnapshotException e) {
             throw new SnapshotException(
-                    "the snapshot of " + member.endpoint() + " is not valid and was deleted: " + e.getMessage(), e);
+                    "the snapshot of " + member.endpoint() + " is invalid and was deleted: " + e.getMessage(), e);
         } catch (IOException e) {
-            throw new SnapshotException("no snapshot was taken: writing " + partFile + " failed: " + e.getMessage(), e);
+            throw new SnapshotException(
+                    "cannot write the snapshot to " + partFile + ": " + e.getMessage(), e);
         }
     }
 
-    /** Downloads the snapshot and returns its SHA-256. The file has reached the disk then. */
-    private String download(
-            EtcdConnection member, Path partFile, Duration timeout, Duration idleTimeout, Runnable onProgress)
+    /** Downloads and fsyncs the snapshot, and returns its SHA-256. */
+    private String download(EtcdConnection member, Path partFile, Duration timeout, Duration idleTimeout, Runnable onProgress)
             throws EtcdException, IOException, SnapshotException {
         try (FileChannel channel = FileChannel.open(
                 partFile,
@@ -115,26 +110,23 @@ public final class SnapshotFile {
         }
     }
 
-    /**
-     * Checks that this is a complete backend file. The checksum proves only that these are the bytes that etcd has
-     * read.
-     */
+    /** Verifies that the file is a complete database. The checksum proves only that the transfer was correct. */
     private static void verifyDatabase(Path file, long bytes) throws IOException, SnapshotException {
         try (BoltFile database = BoltFile.open(file)) {
             long pages = database.meta().highWater();
             int pageSize = database.meta().pageSize();
             if (database.validMetas().size() < 2 || bytes % pageSize != 0 || pages > bytes / pageSize) {
-                throw new SnapshotException("it has " + bytes + " bytes, its meta page lists " + pages
-                        + " pages of " + pageSize + " bytes, and "
+                throw new SnapshotException("inconsistent database file: " + bytes + " bytes, but the meta page lists " + pages
+                        + " pages of " + pageSize + " bytes ("
                         + database.validMetas().size()
-                        + " of its 2 meta pages are valid");
+                        + " of 2 meta pages valid)");
             }
         } catch (CorruptionException e) {
             throw new SnapshotException(e.corruption().problem(), e);
         }
     }
 
-    /** Writes the snapshot to the disk. etcd does not include the checksum in the remaining bytes. */
+    /** Writes the snapshot to disk. etcd's count of remaining bytes excludes the checksum. */
     private final class Download implements SnapshotReceiver {
 
         private final FileChannel channel;
@@ -159,8 +151,8 @@ public final class SnapshotFile {
             checksum.update(chunk);
             receivedBytes += length;
             if (remaining != Math.max(0, databaseBytes - receivedBytes)) {
-                throw new IOException("the member says that " + remaining + " bytes are still to come, after "
-                        + receivedBytes + " of " + databaseBytes);
+                throw new IOException("the member reports " + remaining + " bytes remaining after " + receivedBytes
+                        + " of " + databaseBytes + " bytes");
             }
             while (chunk.hasRemaining()) {
                 channel.write(chunk);
@@ -171,21 +163,19 @@ public final class SnapshotFile {
         private void checkFreeSpace() throws IOException {
             long free = Files.getFileStore(directory).getUsableSpace();
             if (free < databaseBytes + MIN_FREE_BYTES) {
-                throw new IOException("the snapshot has " + databaseBytes + " bytes, and " + directory + " has " + free
-                        + " free; free some space, or choose a file on another disk");
+                throw new IOException("not enough disk space: the snapshot needs " + databaseBytes + " bytes, and " + directory + " has " + free
+                        + " bytes free. Free up space or use another disk");
             }
         }
 
-        /**
-         * Checks the size and the checksum once everything was received, and returns the SHA-256 of the whole snapshot.
-         */
+        /** Verifies the size and checksum of the complete download, and returns the SHA-256 of the whole file. */
         String verify() throws SnapshotException {
             if (receivedBytes == 0) {
                 throw new SnapshotException("no data was received");
             }
             if (receivedBytes != databaseBytes + SnapshotChecksum.BYTES) {
-                throw new SnapshotException("it has " + receivedBytes + " bytes instead of " + databaseBytes
-                        + " plus the " + SnapshotChecksum.BYTES + " of their SHA-256");
+                throw new SnapshotException("received " + receivedBytes + " bytes, expected " + databaseBytes + " plus a "
+                        + SnapshotChecksum.BYTES + "-byte checksum");
             }
             Optional<String> mismatch = checksum.mismatch();
             if (mismatch.isPresent()) {

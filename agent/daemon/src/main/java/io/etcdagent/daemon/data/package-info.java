@@ -1,8 +1,8 @@
 /**
- * Shows the data in etcd to people: keys, tables of the key space, leases, changes, users, snapshots.
+ * Reads the data in etcd for inspection: keys, prefix statistics, leases, changes, users and snapshots.
  *
- * <p>Everything is read page by page, and written as fast as the client reads it. No answer is ever in memory as a
- * whole. If it takes more than one page, all pages are read at the same revision.
+ * <p>Results are read in pages at a single revision and streamed with backpressure, so they are never held in memory in
+ * full.
  */
 @NullMarked
 package io.etcdagent.daemon.data;

@@ -2,7 +2,7 @@ package io.etcdagent.daemon.http;
 
 import io.etcdagent.protocol.Problem;
 
-/** A request is refused or has failed. The problem document is the answer; see {@link ProblemType#toException}. */
+/** Thrown when a request is refused or fails. The problem document becomes the response. */
 public final class ApiException extends Exception {
 
     private static final long serialVersionUID = 1;

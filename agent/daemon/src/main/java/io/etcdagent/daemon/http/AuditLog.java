@@ -7,30 +7,28 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Logs one line for every request that would change something, reads data, or was denied: who, what, and the result.
- * The logger is named {@code audit}, so that its lines can be sent elsewhere.
+ * Logs the caller, request and result of every mutating request, data read and denied request. The logger is named
+ * {@code audit}, so that it can be routed separately.
  *
- * <p>Requests of callers who may change something are always logged. Other callers could fill the disk by being denied
- * again and again. So for each of them only the first requests in a minute are logged, and then one line that says that
- * there are more. Up to 64 such clients are counted separately in a minute.
+ * <p>Requests from operators are always logged. All other callers are rate limited, so that repeated denials cannot
+ * fill the disk.
  */
 public final class AuditLog {
 
-    /** Enough for a request with the longest reason, and all gates that it overrides. */
+    /** Fits a request with a reason of maximum length and all gate overrides. */
     private static final int MAX_BODY_LENGTH = 2000;
 
-    /** More than there are routes. With lines of the usual length this is some 100 KiB per minute. */
+    /** Per minute. Exceeds the number of routes, and limits typical output to about 100 KiB per minute. */
     private static final int MAX_LINES_PER_CLIENT = 60;
 
     private static final int MAX_CLIENTS = 64;
 
-    /** Control and format characters. */
+    /** Unicode control and format characters. */
     private static final Pattern UNSAFE_CHARACTERS = Pattern.compile("[\\p{Cc}\\p{Cf}]");
 
     private final Logger log = LoggerFactory.getLogger("audit");
     private final LogRateLimiter rateLimiter;
 
-    /** @param nanoClock {@link System#nanoTime} */
     public AuditLog(LongSupplier nanoClock) {
         this.rateLimiter = new LogRateLimiter(log, MAX_LINES_PER_CLIENT, MAX_CLIENTS, nanoClock);
     }
@@ -49,18 +47,18 @@ public final class AuditLog {
         }
     }
 
-    /** Logs that data is about to be read. */
+    /** Logs a data read before it starts. */
     void recordRead(Request request) {
         if (shouldLog(request.caller())) {
             log.info("{} {} -> reads data", describeCaller(request.caller()), describeRequest(request));
         }
     }
 
-    /** Logs a request that could not be parsed; it may have been meant to change something. */
+    /** Logs a request that could not be parsed, because it may have been a mutating request. */
     void recordMalformed(Caller caller, Problem problem) {
         if (rateLimiter.tryAcquire(rateLimitKey(caller))) {
             log.info(
-                    "{} sent an unreadable request -> {} {}",
+                    "{} sent a malformed request -> {} {}",
                     describeCaller(caller),
                     problem.status(),
                     sanitize(problem.detail()));
@@ -83,12 +81,12 @@ public final class AuditLog {
         return sanitize(request.method()) + ' ' + sanitize(request.target());
     }
 
-    /** Text from clients, made safe for the log: it cannot start a line of its own, or control a terminal. */
+    /** Sanitizes untrusted text, so that it cannot forge log lines or inject terminal escape sequences. */
     static String sanitize(String text) {
         return UNSAFE_CHARACTERS.matcher(text).replaceAll("?");
     }
 
-    /** The same, cut to a length. */
+    /** Truncates and sanitizes untrusted text. */
     static String sanitize(String text, int maxLength) {
         return sanitize(text.length() <= maxLength ? text : text.substring(0, maxLength) + "...");
     }

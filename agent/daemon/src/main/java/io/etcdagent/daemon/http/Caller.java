@@ -1,14 +1,14 @@
 package io.etcdagent.daemon.http;
 
 /**
- * Who sent a request.
+ * The authenticated sender of a request.
  *
- * @param name the user and process, or the certificate; for the audit log, and wherever the request is shown
- * @param client the part of the name that is the same for all connections of one client
+ * @param name the user and process, or the certificate and address, as shown in the audit log and in operations
+ * @param client the part of the name that is common to all connections from the same client
  */
 public record Caller(String name, String client, Role role) {
 
-    /** A caller who is known only by this name. */
+    /** Creates a caller whose client is identified by the same name. */
     public Caller(String name, Role role) {
         this(name, name, role);
     }

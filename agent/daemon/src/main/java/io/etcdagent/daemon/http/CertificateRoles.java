@@ -12,19 +12,15 @@ import java.util.Optional;
 import java.util.stream.Stream;
 
 /**
- * Decides which role a client has, by the names in its certificate. Each list has the names for one role. A client
- * whose names are in none of them has {@link Role#NONE} and may do nothing.
+ * Maps the names in a client certificate to a role. A certificate that matches none of the lists gets {@link
+ * Role#NONE}.
  */
 public record CertificateRoles(List<Name> observe, List<Name> inspect, List<Name> operate) {
 
-    /**
-     * The role that a certificate has.
-     *
-     * @param matchedName the configured name that matched; empty if none did
-     */
+    /** A role and the configured name that granted it, if any. */
     record Grant(Role role, Optional<Name> matchedName) {}
 
-    /** The highest role that a name in the certificate gives. */
+    /** Returns the highest role granted by any name in the certificate. */
     Grant grant(X509Certificate certificate) {
         return grant(Role.OPERATE, operate, certificate)
                 .or(() -> grant(Role.INSPECT, inspect, certificate))
@@ -40,16 +36,15 @@ public record CertificateRoles(List<Name> observe, List<Name> inspect, List<Name
     }
 
     /**
-     * A name to look for in a client's certificate, written as {@code cn:NAME}, {@code dns:NAME}, {@code uri:URI},
-     * {@code ip:ADDRESS} or {@code email:ADDRESS}. The whole name must match; there are no wildcards.
+     * A name to match against a client certificate, written as {@code cn:NAME}, {@code dns:NAME}, {@code uri:URI},
+     * {@code ip:ADDRESS} or {@code email:ADDRESS}. Wildcards are not supported.
      */
     public record Name(Kind kind, String value) {
 
         /**
-         * Reads a list of names, separated by commas; an empty text is an empty list. A name that contains a comma
-         * cannot be written.
+         * Parses a comma-separated list, which may be empty. Commas within names cannot be escaped.
          *
-         * @throws IllegalArgumentException if it is malformed
+         * @throws IllegalArgumentException if a name is malformed
          */
         public static List<Name> parseList(String text) {
             return text.isBlank()
@@ -79,7 +74,7 @@ public record CertificateRoles(List<Name> observe, List<Name> inspect, List<Name
             };
         }
 
-        /** Whether the certificate has this name. A certificate that cannot be parsed has no names. */
+        /** Returns whether the certificate contains this name. A malformed certificate matches nothing. */
         private boolean matches(X509Certificate certificate) {
             try {
                 return CertificateNames.of(certificate, kind).stream().anyMatch(this::matchesValue);
@@ -92,7 +87,7 @@ public record CertificateRoles(List<Name> observe, List<Name> inspect, List<Name
             return switch (kind) {
                 case CN, URI, EMAIL -> value.equals(certificateValue);
                 case DNS -> value.equalsIgnoreCase(certificateValue);
-                // The same IPv6 address can be written in many ways.
+                // An IPv6 address has many textual forms.
                 case IP ->
                     Arrays.equals(
                             NetUtil.createByteArrayFromIpAddressString(value),

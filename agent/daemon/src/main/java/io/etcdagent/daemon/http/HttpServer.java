@@ -24,12 +24,11 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Serves HTTP/1.1 on the connections that a listener accepts. The number of connections is limited, in all and for each
- * client. If there is no room for a new one, the connection that has been idle the longest is closed. So idle clients
- * keep nobody out, and no client can take all connections.
+ * Serves HTTP/1.1 on the connections accepted by a listener. Connections are limited in total and per client. At either
+ * limit, the longest-idle connection is evicted, so that idle or greedy clients cannot lock out others.
  *
- * <p>There are several servers, each with its own threads and limits. So clients on other machines, and clients that
- * may only read, cannot use up what the operators on this machine need.
+ * <p>Each class of caller has its own server, threads and limits, so that remote clients and observers cannot starve
+ * local operators.
  */
 public final class HttpServer implements AutoCloseable {
 
@@ -40,13 +39,12 @@ public final class HttpServer implements AutoCloseable {
     private static final int MAX_HEADER_BYTES = 8 * KIB;
     static final int MAX_BODY_BYTES = 64 * KIB;
 
-    /** How many requests of one connection may wait for their answers. */
+    /** The maximum number of outstanding requests per connection. */
     private static final int MAX_PIPELINE_DEPTH = 16;
 
     /**
-     * The maximum number of streamed answers to all clients at a time. Each may hold data that its client has not read
-     * yet, and none is closed to make room for a new connection. So half of the connections from other machines stay
-     * free for requests.
+     * The maximum number of concurrent streams across all clients. Streams buffer unread data and are never evicted, so
+     * this reserves half of the remote connections for regular requests.
      */
     private static final int MAX_STREAMS = 64;
 
@@ -58,17 +56,15 @@ public final class HttpServer implements AutoCloseable {
     private final EventExecutor eventLoop;
     private final ChannelGroup channels;
 
-    /** For the event loop only. The idle ones are in the order in which they became idle, the longest idle first. */
+    /** Confined to the event loop. Idle connections are ordered by idle time, longest first. */
     private final Set<RequestHandler> connections = new LinkedHashSet<>();
 
     /**
-     * What answers the requests.
+     * The router and the executors that handle requests.
      *
-     * @param operatorPool call the routes for callers who may do everything; a request that they have no room for is
-     *     answered with {@link ProblemType#BUSY}
-     * @param observerPool call the routes for all other callers, who never keep an operator waiting
-     * @param streamPool write streamed bodies, which takes as long as the client takes, and subscribe to events;
-     *     {@link Limits} say how many at a time
+     * @param operatorPool handles requests from operatorPool. Rejected requests fail with {@link ProblemType#BUSY}
+     * @param observerPool handles requests from all other callers, so that they cannot delay operators
+     * @param streamPool writes streamed bodies and subscribes to events.     {@link Limits} bounds its concurrency
      */
     record Service(Router router, Executor operatorPool, Executor observerPool, Executor streamPool) {
 
@@ -78,14 +74,11 @@ public final class HttpServer implements AutoCloseable {
     }
 
     /**
-     * How much clients may use.
+     * The resource limits of a server.
      *
-     * @param maxConnections open connections
-     * @param maxConnectionsPerClient open connections of one client
-     * @param maxStreamsPerClient streamed answers to one client at a time
-     * @param maxUnboundedBodies streamed bodies to all clients at a time that go on until the client leaves, without events.
-     *     There can only be a few, and clients on other machines must leave some for those on this one
-     * @param maxBoundedBodies the same for bodies that come to an end
+     * @param maxUnboundedBodies the maximum number of concurrent bodies that continue until the client disconnects,
+     *     excluding event streams. The agent supports only a few, so the remote limit must leave some for local clients
+     * @param maxBoundedBodies the same limit for finite bodies
      */
     public record Limits(
             int maxConnections,
@@ -95,32 +88,32 @@ public final class HttpServer implements AutoCloseable {
             int maxBoundedBodies,
             Timeouts timeouts) {
 
-        /** For clients on this machine, which all have the same limits: as much as a heap of some 32 MiB allows. */
+        /** Returns the limits for local clients, sized for a heap of about 32 MiB. */
         public static Limits local() {
             return new Limits(64, 64, 64, 64, 6, Timeouts.DEFAULT);
         }
 
         /**
-         * For clients on other machines: per connection some 30 KiB for TLS, and 64 KiB at most for a request or an
-         * answer.
+         * Returns the limits for remote clients. Each connection uses about 30 KiB for TLS and up to 64 KiB for a
+         * request or response.
          */
         static Limits remote() {
             return new Limits(128, 32, 8, 1, 2, Timeouts.DEFAULT);
         }
 
-        /** The same with another number of connections. */
+
         Limits withMaxConnections(int max) {
             return new Limits(max, max, maxStreamsPerClient, maxUnboundedBodies, maxBoundedBodies, timeouts);
         }
     }
 
     /**
-     * Time limits for clients.
+     * The client timeouts.
      *
-     * @param idle from the last answer until the next request has arrived completely
-     * @param write how long a client may read nothing of its answer
-     * @param heartbeat how often a stream without news sends an empty line, to notice that its client has left
-     * @param shutdown how long answers may still take when the server closes
+     * @param idle the maximum time from the end of a response until the next request is fully received
+     * @param write the maximum time that a client may go without reading its response
+     * @param heartbeat the interval at which an idle stream sends an empty line to detect a disconnected client
+     * @param shutdown the grace period for in-flight responses when the server closes
      */
     public record Timeouts(Duration idle, Duration write, Duration heartbeat, Duration shutdown) {
 
@@ -128,7 +121,7 @@ public final class HttpServer implements AutoCloseable {
                 Duration.ofSeconds(60), Duration.ofSeconds(60), Duration.ofSeconds(15), Duration.ofSeconds(2));
     }
 
-    /** @param eventLoop the event loop of all connections */
+    /** Creates a server whose connections all run on {@code eventLoop}. */
     HttpServer(Service service, Limits limits, EventExecutor eventLoop) {
         this.service = service;
         this.limits = limits;
@@ -137,12 +130,7 @@ public final class HttpServer implements AutoCloseable {
         this.channels = new DefaultChannelGroup(eventLoop);
     }
 
-    /**
-     * Creates threads that call the routes.
-     *
-     * @param maxThreads the number of threads; idle ones end
-     * @param queueSize how many more requests may wait for a thread
-     */
+    /** Creates a bounded pool for route handlers. Idle threads time out. */
     public static ThreadPoolExecutor newWorkerPool(int maxThreads, int queueSize, String name) {
         ThreadPoolExecutor workers = new ThreadPoolExecutor(
                 maxThreads,
@@ -160,15 +148,15 @@ public final class HttpServer implements AutoCloseable {
     }
 
     /**
-     * Starts to serve a connection. If there is no room for it, logs that and closes it. Call this on the event loop.
+     * Starts serving a connection, or closes it if the connection limit is reached. Must be called on the event loop.
      *
-     * @return whether the connection is served
+     * @return whether the connection was accepted
      */
     boolean serve(Channel channel, Caller caller) {
         if (!ensureCapacity(limits.maxConnectionsPerClient(), handler -> handler.belongsTo(caller))
                 || !ensureCapacity(limits.maxConnections(), handler -> true)) {
-            logRejection(caller.client(), caller.name(), "all connections are in use");
-            close(channel, "there are too many connections");
+            logRejection(caller.client(), caller.name(), "connection limit reached");
+            close(channel, "connection limit reached");
             return false;
         }
         RequestHandler connection = new RequestHandler(this, channel, caller);
@@ -183,27 +171,24 @@ public final class HttpServer implements AutoCloseable {
                 .addLast(new WriteTimeoutHandler(timeouts.write().toNanos(), TimeUnit.NANOSECONDS))
                 .addLast(new HttpServerCodec(config, MAX_PIPELINE_DEPTH))
                 .addLast(new RequestHandler.BodyAggregator())
-                // Behind the collector, this sees only complete requests. So a client that sends its request byte by
-                // byte counts as idle.
+                // Placed after the aggregator, so that only complete requests reset the idle timer. This defeats
+                // clients that send a request one byte at a time.
                 .addLast(new IdleStateHandler(
                         0, timeouts.heartbeat().toNanos(), timeouts.idle().toNanos(), TimeUnit.NANOSECONDS))
-                // Passes on one request at a time. The others wait here, and nothing more is read.
+                // Delivers one request at a time and holds back pipelined ones.
                 .addLast(new FlowControlHandler())
                 .addLast(connection);
         return true;
     }
 
-    /** Logs that somebody is not served, a few times for each client. */
+    /** Logs a rejected connection, rate limited per client. */
     void logRejection(String client, String name, String reason) {
         if (rejectionLogLimiter.tryAcquire(client)) {
-            log.warn("{} is rejected: {}", name, reason);
+            log.warn("Rejected connection from {}: {}", name, reason);
         }
     }
 
-    /**
-     * Whether there is room for another connection. If not, makes room by closing the one that has been idle the
-     * longest, if any is idle.
-     */
+    /** Returns whether another connection fits within the limit, evicting the longest-idle connection if necessary. */
     private boolean ensureCapacity(int max, Predicate<RequestHandler> filter) {
         if (connections.stream().filter(filter).count() < max) {
             return true;
@@ -214,12 +199,12 @@ public final class HttpServer implements AutoCloseable {
                 .findFirst();
         longestIdle.ifPresent(connection -> {
             connections.remove(connection);
-            connection.close("it was idle the longest, and another connection needs its place");
+            connection.close("evicted as the longest-idle connection");
         });
         return longestIdle.isPresent();
     }
 
-    /** Notes that the connection is idle from now on. */
+    /** Moves the connection to the end of the eviction order. */
     void markIdle(RequestHandler connection) {
         if (connections.remove(connection)) {
             connections.add(connection);
@@ -227,26 +212,24 @@ public final class HttpServer implements AutoCloseable {
     }
 
     /**
-     * Fails if the limits allow no further streamed answer now. Call this on the event loop.
+     * Checks that another stream can be started. Must be called on the event loop.
      *
-     * @throws ApiException if too many are being sent
+     * @throws ApiException if a stream limit is reached
      */
     void checkStreamLimits(Caller caller, Response stream) throws ApiException {
         if (isUnbounded(stream)) {
             checkLimit(
                     limits.maxUnboundedBodies(),
-                    "endless answers",
+                    "open watches",
                     handler -> handler.isStreaming(HttpServer::isUnbounded));
         }
         checkLimit(
                 limits.maxStreamsPerClient(),
-                "streams to " + caller.client(),
+                "open streams for " + caller.client(),
                 handler -> handler.belongsTo(caller) && handler.isStreaming(response -> true));
-        checkLimit(MAX_STREAMS, "streams", handler -> handler.isStreaming(response -> true));
+        checkLimit(MAX_STREAMS, "open streams", handler -> handler.isStreaming(response -> true));
         if (isBounded(stream)) {
-            checkLimit(
-                    limits.maxBoundedBodies(),
-                    "answers of this kind",
+            checkLimit(limits.maxBoundedBodies(), "concurrent data reads",
                     handler -> handler.isStreaming(HttpServer::isBounded));
         }
     }
@@ -261,24 +244,24 @@ public final class HttpServer implements AutoCloseable {
 
     private void checkLimit(int max, String description, Predicate<RequestHandler> filter) throws ApiException {
         if (connections.stream().filter(filter).count() >= max) {
-            throw ProblemType.BUSY.toException(max + " " + description
-                    + " are running, which is the limit. Nothing was sent; try again when one has ended. A"
-                    + " lost connection is noticed within a minute.");
+            throw ProblemType.BUSY.toException("Too many " + description + " (limit: "
+                    + max
+                    + "). Try again later. Lost connections are released within a minute.");
         }
     }
 
-    @SuppressWarnings("FutureReturnValueIgnored") // It fails if the event loop has ended and closed the channel.
+    @SuppressWarnings("FutureReturnValueIgnored") // Fails only if the event loop has already closed the channel.
     static void close(Channel channel, String reason) {
-        log.debug("a connection is closed: {}", reason);
+        log.debug("Closing connection: {}", reason);
         channel.close();
     }
 
     /**
-     * Lets running answers finish, ends the streams, and closes every connection. Do not call this on an event loop.
+     * Waits for in-flight responses, ends all streams and closes all connections. Must not be called on an event loop.
      */
     @Override
     public void close() {
-        // A copy, because those that are closed at once are removed.
+        // Iterate over a copy, because closing a connection removes it from the set.
         eventLoop.execute(() -> List.copyOf(connections).forEach(RequestHandler::onServerShutdown));
         if (!channels.newCloseFuture()
                 .awaitUninterruptibly(limits.timeouts().shutdown().toNanos(), TimeUnit.NANOSECONDS)) {

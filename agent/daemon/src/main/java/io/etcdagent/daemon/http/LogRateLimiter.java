@@ -7,15 +7,12 @@ import java.util.Map;
 import java.util.function.LongSupplier;
 import org.slf4j.Logger;
 
-/**
- * Keeps clients from filling the log. In each minute only a limited number of lines about a client is logged, and then
- * one that says that there are more.
- */
+/** Limits the log lines per client and minute, and logs one notice when a client exceeds the limit. */
 final class LogRateLimiter {
 
     private static final Duration WINDOW = Duration.ofMinutes(1);
 
-    /** Counts all further clients together, when {@code mostClients} are counted already. */
+    /** The shared key for all clients beyond {@code maxClients}. */
     private static final String OVERFLOW_KEY = "others";
 
     private final Logger log;
@@ -23,15 +20,15 @@ final class LogRateLimiter {
     private final int maxClients;
     private final LongSupplier nanoClock;
 
-    // Guarded by "this": how many lines were requested for each client in the current minute.
+    // Guarded by this. The number of lines requested per client in the current window.
     private final Map<String, Integer> counts = new HashMap<>();
     private Deadline windowEnd;
 
     /**
-     * Starts with the first minute.
+     * Creates a limiter.
      *
-     * @param maxLines the number of lines about one client in a minute
-     * @param maxClients the number of clients that are counted one by one
+     * @param maxLines the maximum number of lines per client and minute
+     * @param maxClients the maximum number of clients that are tracked individually
      */
     LogRateLimiter(Logger log, int maxLines, int maxClients, LongSupplier nanoClock) {
         this.log = log;
@@ -41,7 +38,7 @@ final class LogRateLimiter {
         this.windowEnd = Deadline.after(WINDOW, nanoClock);
     }
 
-    /** Whether one more line about that client may be written. */
+    /** Returns whether another line may be logged for the client. */
     synchronized boolean tryAcquire(String client) {
         if (windowEnd.isExpired()) {
             counts.clear();
@@ -51,7 +48,7 @@ final class LogRateLimiter {
         int lines = counts.getOrDefault(key, 0) + 1;
         counts.put(key, lines);
         if (lines == maxLines + 1) {
-            log.warn("{} -> more of this is not logged for up to a minute", key);
+            log.warn("{} -> further messages suppressed for up to 1 minute", key);
         }
         return lines <= maxLines;
     }

@@ -19,14 +19,14 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Serves the metrics without TLS on a loopback port, for a scraper on this host. Every user of this host can read them,
- * and do nothing else. Web pages from other hosts cannot read them through a browser on this one.
+ * Serves the metrics over plain HTTP on a loopback port for a local scraper. Any local user can read them, and no other
+ * route is exposed. The Host header is checked to prevent DNS rebinding.
  */
 public final class LoopbackListener implements AutoCloseable {
 
     private static final Logger log = LoggerFactory.getLogger(LoopbackListener.class);
 
-    /** Enough for several scrapers at once, and too few to take all workers from others. */
+    /** Enough for several scrapers, but too few to exhaust the shared workers. */
     private static final int MAX_CONNECTIONS = 8;
 
     private final Channel listener;
@@ -38,23 +38,24 @@ public final class LoopbackListener implements AutoCloseable {
     }
 
     /**
-     * Opens the port and serves it until this is closed. Do not call it on an event loop.
+     * Opens the port and starts serving. Must not be called on an event loop.
      *
      * @param address a loopback address
      * @param metrics the only route
-     * @param eventLoops an epoll event loop group, which stays the caller's
-     * @param workers produce the pages; they stay the caller's
-     * @return empty if the port cannot be opened. That is only logged, because nothing else depends on it
+     * @param eventLoops an epoll event loop group, owned by the caller
+     * @param workers the executor for requests, owned by the caller
+     * @return the listener, or empty if the port cannot be opened. The failure is only logged, because the agent works
+     *     without this listener
      */
     public static Optional<LoopbackListener> open(
             InetSocketAddress address, Router.Route metrics, EventLoopGroup eventLoops, Executor workers) {
-        // There is only this route, and everybody may use it, so nobody needs another role.
+        // The only route is open to every caller, so no hint about roles is needed.
         Router router = new Router(List.of(requireLocalHostHeader(metrics)), "", new AuditLog(System::nanoTime));
         HttpServer server = new HttpServer(
                 new HttpServer.Service(router, workers, workers, workers),
                 HttpServer.Limits.local().withMaxConnections(MAX_CONNECTIONS),
                 eventLoops.next());
-        Caller scraper = new Caller("a client of the metrics port", Role.OBSERVE);
+        Caller scraper = new Caller("metrics client", Role.OBSERVE);
         ChannelFuture bindFuture = new ServerBootstrap()
                 .group(eventLoops)
                 .channelFactory(EpollServerSocketChannel::new)
@@ -68,8 +69,7 @@ public final class LoopbackListener implements AutoCloseable {
                 .awaitUninterruptibly();
         if (!bindFuture.isSuccess()) {
             log.warn(
-                    "The port for metrics {} cannot be opened: {}. Everything else works, and /metrics is on the other"
-                            + " listeners. See who has it: ss -ltnp 'sport = :{}'; then: systemctl restart etcd-agent",
+                    "Cannot open the metrics port {}: {}. /metrics is still available on the other listeners. To find the process using the port: ss -ltnp 'sport = :{}'; then: systemctl restart etcd-agent",
                     NetUtil.toSocketAddressString(address),
                     bindFuture.cause().getMessage(),
                     address.getPort());
@@ -77,27 +77,26 @@ public final class LoopbackListener implements AutoCloseable {
         }
         LoopbackListener loopbackListener = new LoopbackListener(bindFuture.channel(), server);
         log.info(
-                "metrics are at http://{}{}",
+                "Serving metrics at http://{}{}",
                 NetUtil.toSocketAddressString(loopbackListener.address()),
                 metrics.path());
         return Optional.of(loopbackListener);
     }
 
     /**
-     * Serves a route only if the Host header names this machine. The browser of a page from another host sends the name
-     * of that host, even if DNS resolves it to this machine. So such a page can read nothing here.
+     * Wraps a route to reject requests whose Host header is not local. In a DNS rebinding attack, the browser sends the
+     * attacker's host name even though it resolves to a loopback address.
      */
     private static Router.Route requireLocalHostHeader(Router.Route route) {
         return new Router.Route(route.method(), route.path(), route.role(), route.mediaType(), request -> {
             if (!request.header("Host").map(LoopbackListener::isLocalHost).orElse(true)) {
-                throw ProblemType.MISDIRECTED.toException(
-                        "The Host header must name localhost or a loopback address: use localhost in the URL.");
+                throw ProblemType.MISDIRECTED.toException("The Host header must be localhost or a loopback address.");
             }
             return route.endpoint().handle(request);
         });
     }
 
-    /** Accepts any port, because the client may use a tunnel. */
+    /** Ignores the port, because the client may connect through a tunnel. */
     private static boolean isLocalHost(String hostHeader) {
         try {
             String host = String.valueOf(new URI("http://" + hostHeader).getHost());
@@ -109,12 +108,11 @@ public final class LoopbackListener implements AutoCloseable {
         }
     }
 
-    /** The address on which it listens. */
     InetSocketAddress address() {
         return (InetSocketAddress) listener.localAddress();
     }
 
-    /** Closes the port, lets running answers finish, and closes the connections. Do not call it on an event loop. */
+    /** Closes the port and waits for in-flight responses. Must not be called on an event loop. */
     @Override
     public void close() {
         listener.close().awaitUninterruptibly();

@@ -9,26 +9,26 @@ import java.util.List;
 import java.util.Optional;
 
 /**
- * Every kind of problem that the API answers with (RFC 9457). Clients decide by the type's URI, so a constant is never
- * renamed, and its meaning never changes.
+ * The RFC 9457 problem types of the API. Clients depend on the type URI, so constants must not be renamed or change
+ * their meaning.
  */
 public enum ProblemType implements WireEnum {
-    BAD_REQUEST(400, "The request cannot be carried out"),
-    FORBIDDEN(403, "Your role may not do this"),
-    DENIED_BY_ETCD(403, "etcd does not let the agent do this"),
+    BAD_REQUEST(400, "Bad request"),
+    FORBIDDEN(403, "Forbidden"),
+    DENIED_BY_ETCD(403, "Permission denied by etcd"),
     NOT_FOUND(404, "Not found"),
-    METHOD_NOT_ALLOWED(405, "This path does not support this method"),
+    METHOD_NOT_ALLOWED(405, "Method not allowed"),
     CONFLICT(409, "Refused"),
-    REFUSED_BY_GATE(409, "A gate refused"),
-    COMPACTED(410, "The revision is gone"),
-    BODY_TOO_LARGE(413, "The request body is too large"),
-    UNSUPPORTED_MEDIA_TYPE(415, "The type of the request body is not supported"),
-    MISDIRECTED(421, "That host is not served here"),
-    IDEMPOTENCY_KEY_REUSED(422, "The idempotency key belongs to another request"),
-    INTERNAL_ERROR(500, "The agent had an internal error"),
-    BUSY(503, "The agent is too busy"),
-    NOT_READY(503, "This node is not ready"),
-    UNAVAILABLE(503, "etcd does not answer");
+    REFUSED_BY_GATE(409, "Refused by a gate"),
+    COMPACTED(410, "Revision compacted"),
+    BODY_TOO_LARGE(413, "Request body too large"),
+    UNSUPPORTED_MEDIA_TYPE(415, "Unsupported media type"),
+    MISDIRECTED(421, "Misdirected request"),
+    IDEMPOTENCY_KEY_REUSED(422, "Idempotency key reused"),
+    INTERNAL_ERROR(500, "Internal error"),
+    BUSY(503, "Agent busy"),
+    NOT_READY(503, "Node not ready"),
+    UNAVAILABLE(503, "etcd unavailable");
 
     private final int status;
     private final String title;
@@ -38,7 +38,7 @@ public enum ProblemType implements WireEnum {
         this.title = title;
     }
 
-    /** The URI reference that names this type, relative to the root of the API. */
+    /** Returns the type URI, relative to the API root. */
     public String uri() {
         return "/problems/" + wireName();
     }
@@ -67,7 +67,6 @@ public enum ProblemType implements WireEnum {
                 notice);
     }
 
-    /** A problem of this type, as an exception to throw. */
     public ApiException toException(String detail) {
         return new ApiException(toProblem(detail));
     }

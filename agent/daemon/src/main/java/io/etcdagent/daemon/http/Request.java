@@ -11,11 +11,11 @@ import java.util.Set;
 import java.util.stream.Stream;
 
 /**
- * A request, and who sent it. Path and query may contain any bytes, because a key in etcd may. So they are kept as
- * strings in which each character is one byte, and decoded as text only where text is needed.
+ * An HTTP request and its caller. Because etcd keys are binary, the path and query are stored with one char per byte
+ * and decoded as UTF-8 only on demand.
  *
- * <p>A parameter that the route has not read is one that it does not know. {@link #rejectUnknownParameters} then
- * refuses the request: the client must not believe that the parameter had an effect.
+ * <p>Parameters that the route does not read are considered unknown. {@link #rejectUnknownParameters} fails the request
+ * in that case, so that a parameter is never silently ignored.
  */
 public final class Request {
 
@@ -27,19 +27,18 @@ public final class Request {
     private final String body;
     private final Caller caller;
 
-    // Set for the route, before it is called.
+    // Set by bind() before the route is invoked.
     private Map<String, String> variables = Map.of();
     private final Map<String, String> parameters = new LinkedHashMap<>();
 
-    /** The parameters that the route has read. */
     private final Set<String> consumedParameters = new LinkedHashSet<>();
 
     /**
-     * A request as it was received.
+     * Creates a request.
      *
-     * @param target path and query, as on the request line
-     * @param headers by name, in a map that ignores case
-     * @param body empty if there is none
+     * @param target the path and query from the request line
+     * @param headers a case-insensitive map of the headers
+     * @param body the body, or an empty string
      */
     public Request(String method, String target, Map<String, String> headers, String body, Caller caller) {
         String[] parts = target.split("\\?", 2);
@@ -52,17 +51,17 @@ public final class Request {
         this.caller = caller;
     }
 
-    /** Sets the variables of the route's path, and parses the query. */
+    /** Sets the path variables of the matched route and parses the query. */
     void bind(Map<String, String> pathVariables) throws ApiException {
         variables = pathVariables;
         for (String pair : hasQuery() ? query.split("&", -1) : new String[0]) {
             int separator = pair.indexOf('=');
             if (separator < 1) {
-                throw badRequest("The query must consist of NAME=VALUE pairs, joined by &, not " + quote(pair));
+                throw badRequest("Query parameters must have the form NAME=VALUE, not " + quote(pair));
             }
             String name = pair.substring(0, separator);
             if (parameters.put(name, pair.substring(separator + 1)) != null) {
-                throw badRequest("The parameter " + quote(name) + " is given twice");
+                throw badRequest("Parameter " + quote(name) + " is specified more than once");
             }
         }
     }
@@ -71,7 +70,7 @@ public final class Request {
         return method;
     }
 
-    /** Path and query, as on the request line. */
+    /** Returns the path and query from the request line. */
     public String target() {
         return target;
     }
@@ -84,7 +83,7 @@ public final class Request {
         return caller;
     }
 
-    /** All values of a header, joined by commas. */
+    /** Returns the values of a header, joined by commas. */
     public Optional<String> header(String name) {
         return Optional.ofNullable(headers.get(name));
     }
@@ -94,51 +93,51 @@ public final class Request {
     }
 
     /**
-     * The segments of the path, each of which may contain any bytes. The path is split before it is decoded, so that an
-     * encoded slash stays inside its segment. Dot segments have no special meaning here, and no route contains them.
+     * Returns the decoded path segments. The path is split before decoding, so an encoded slash stays within its
+     * segment. Dot segments are not normalized and match no route.
      */
     List<String> pathSegments() throws ApiException {
         if (!path.startsWith("/")) {
-            throw badRequest("The request target cannot be read: it is not a path");
+            throw badRequest("The request target must be an absolute path");
         }
         try {
             return Stream.of(path.substring(1).split("/", -1))
                     .map(Request::percentDecode)
                     .toList();
         } catch (IllegalArgumentException e) {
-            throw badRequest("The request target cannot be read: it is badly percent-encoded");
+            throw badRequest("The request target has invalid percent-encoding");
         }
     }
 
-    /** The value of a variable of the route's path. */
+    /** Returns a path variable, decoded as UTF-8. */
     public String pathVariable(String name) {
         return new String(pathVariableBytes(name), StandardCharsets.UTF_8);
     }
 
-    /** The same as bytes, for a value that need not be text. */
+    /** Returns a path variable as raw bytes. */
     public byte[] pathVariableBytes(String name) {
         String value = variables.get(name);
         if (value == null) {
-            throw new IllegalStateException("the route's path has no variable " + name);
+            throw new IllegalStateException("Unknown path variable " + name);
         }
         return toBytes(value);
     }
 
-    /** The bytes of a parameter; none if it is absent. */
+    /** Returns a parameter as raw bytes, or an empty array if it is absent. */
     public byte[] bytesParameter(String name) throws ApiException {
         try {
             return toBytes(percentDecode(rawParameter(name, "")));
         } catch (IllegalArgumentException e) {
-            throw badRequest("The parameter " + name + " is badly percent-encoded");
+            throw badRequest("Parameter " + name + " has invalid percent-encoding");
         }
     }
 
-    /** The text of a parameter; empty if it is absent. */
+    /** Returns a parameter decoded as UTF-8, or an empty string if it is absent. */
     public String stringParameter(String name) throws ApiException {
         return new String(bytesParameter(name), StandardCharsets.UTF_8);
     }
 
-    /** A number from 0 to {@code most}; {@code otherwise} if the parameter is absent. */
+    /** Returns an integer parameter between 0 and {@code max}, or {@code defaultValue} if it is absent. */
     public long longParameter(String name, long defaultValue, long max) throws ApiException {
         String value = rawParameter(name, Long.toString(defaultValue));
         try {
@@ -147,21 +146,17 @@ public final class Request {
                 return parsed;
             }
         } catch (NumberFormatException e) {
-            // Refused like a number that is out of range.
+            // Reported below, like an out-of-range value.
         }
-        throw badRequest(
-                "The parameter " + name + " must be a whole number from 0 to " + max + ", not " + quote(value));
+        throw badRequest("Parameter " + name + " must be an integer between 0 and " + max + ", not " + quote(value));
     }
 
-    /**
-     * Whether a parameter has the value {@code yes}. Its only other value is {@code no}, which it also has if it is
-     * absent.
-     */
+    /** Returns a parameter that has two allowed values as a boolean, or false if it is absent. */
     public boolean booleanParameter(String name, String falseValue, String trueValue) throws ApiException {
         String value = rawParameter(name, falseValue);
         if (!value.equals(falseValue) && !value.equals(trueValue)) {
             throw badRequest(
-                    "The parameter " + name + " must be " + falseValue + " or " + trueValue + ", not " + quote(value));
+                    "Parameter " + name + " must be " + falseValue + " or " + trueValue + ", not " + quote(value));
         }
         return value.equals(trueValue);
     }
@@ -170,14 +165,14 @@ public final class Request {
         return booleanParameter(name, "false", "true");
     }
 
-    /** Call this when the route has read all parameters that it knows. */
+    /** Fails if any parameter was not read. Must be called after the route has been invoked. */
     void rejectUnknownParameters() throws ApiException {
         for (String name : parameters.keySet()) {
             if (consumedParameters.isEmpty()) {
-                throw badRequest("This path takes no parameters, and so not " + quote(name));
+                throw badRequest("Unknown parameter " + quote(name) + ". This path takes no parameters");
             }
             if (!consumedParameters.contains(name)) {
-                throw badRequest("This path takes no parameter " + quote(name) + ", only "
+                throw badRequest("Unknown parameter " + quote(name) + ". Valid parameters: "
                         + String.join(", ", consumedParameters));
             }
         }
@@ -197,8 +192,8 @@ public final class Request {
     }
 
     /**
-     * Decodes percent-encoding; each character of the result is one byte. A plus sign stays a plus sign: the JDK's
-     * decoder is for forms, where it means a space.
+     * Decodes percent-encoding to one char per byte. Plus signs are preserved, although URLDecoder's form decoding
+     * would turn them into spaces.
      *
      * @throws IllegalArgumentException if a percent sign is not followed by two hexadecimal digits
      */

@@ -41,11 +41,11 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Answers the requests of one connection, one after the other. It reads nothing more while it answers one, so a client
- * can make the agent hold no more than one buffer of further requests.
+ * Handles the requests of one connection sequentially. Reading is suspended while a request is in flight, so at most
+ * one buffer of pipelined requests is held in memory.
  *
- * <p>The fields are for the connection's event loop only. Workers call the routes, and other threads write bodies; both
- * hand their results to the event loop.
+ * <p>All fields are confined to the connection's event loop. Routes and body writers run on other threads and pass
+ * their results to the event loop.
  */
 final class RequestHandler extends ChannelInboundHandlerAdapter {
 
@@ -59,10 +59,9 @@ final class RequestHandler extends ChannelInboundHandlerAdapter {
     private boolean requestInFlight;
     private @Nullable ResponseStream stream;
 
-    /** Whether the client understands chunks, which show the end of an answer of unknown length. HTTP/1.0 does not. */
+    /** False for HTTP/1.0 clients. */
     private boolean supportsChunked = true;
 
-    /** Whether the connection ends with the present answer. */
     private boolean closeAfterResponse;
 
     RequestHandler(HttpServer server, Channel channel, Caller caller) {
@@ -73,9 +72,9 @@ final class RequestHandler extends ChannelInboundHandlerAdapter {
     }
 
     /**
-     * Joins the parts of a request. If a body is too large, Netty's own collector answers without an explanation. This
-     * one passes on a {@link Problem}, which then becomes the answer. The rest of the body is discarded, so that a
-     * client that is still sending can read the reason.
+     * Aggregates a request. Netty rejects an oversized body without an explanation, so this class emits a {@link
+     * Problem} instead. The rest of the body is discarded, so that a client that is still sending can read the
+     * response.
      */
     static final class BodyAggregator extends HttpObjectAggregator {
 
@@ -85,8 +84,8 @@ final class RequestHandler extends ChannelInboundHandlerAdapter {
         }
 
         /**
-         * Copies each part. Otherwise a part of one byte would keep everything that was received with it in memory, and
-         * thousands of them could use up the heap.
+         * Copies each chunk. Otherwise, a one-byte chunk would retain its entire receive buffer, and thousands of them
+         * could exhaust the heap.
          */
         @Override
         protected void decode(ChannelHandlerContext ctx, HttpObject message, List<Object> out) throws Exception {
@@ -103,7 +102,7 @@ final class RequestHandler extends ChannelInboundHandlerAdapter {
             }
         }
 
-        /** Answers "100 Continue" only if the body is not too large. */
+        /** Sends "100 Continue" only if the body is within the limit. */
         @Override
         protected @Nullable Object newContinueResponse(
                 HttpMessage start, int maxContentLength, ChannelPipeline pipeline) {
@@ -115,7 +114,7 @@ final class RequestHandler extends ChannelInboundHandlerAdapter {
         @Override
         protected void handleOversizedMessage(ChannelHandlerContext ctx, HttpMessage oversized) {
             if (HttpUtil.is100ContinueExpected(oversized)) {
-                // The client was not asked to send the body, so what comes next is another request.
+                // The client will not send the body, so the decoder must expect a new request.
                 ctx.pipeline().fireUserEventTriggered(HttpExpectationFailedEvent.INSTANCE);
             }
             ctx.fireChannelRead(ProblemType.BODY_TOO_LARGE.toProblem("The limit is " + maxContentLength() + " bytes."));
@@ -126,12 +125,11 @@ final class RequestHandler extends ChannelInboundHandlerAdapter {
         return caller.client().equals(client.client());
     }
 
-    /** Whether no request is being answered. */
     boolean isIdle() {
         return !requestInFlight;
     }
 
-    /** Whether a streamed answer of that kind is being sent. */
+    /** Returns whether a stream that matches the filter is in progress. */
     boolean isStreaming(Predicate<Response> filter) {
         return stream != null && filter.test(stream.response());
     }
@@ -140,7 +138,7 @@ final class RequestHandler extends ChannelInboundHandlerAdapter {
         HttpServer.close(channel, caller.name() + ": " + reason);
     }
 
-    /** Receives a complete request, or the problem that answers a request that is too large. */
+    /** Handles a complete request, or the {@link Problem} emitted for an oversized one. */
     @Override
     public void channelRead(ChannelHandlerContext ctx, Object message) {
         requestInFlight = true;
@@ -164,17 +162,17 @@ final class RequestHandler extends ChannelInboundHandlerAdapter {
         }
     }
 
-    /** Why this is no request that can be answered; empty if it is one. */
+    /** Returns an error message if the request is malformed. */
     private static Optional<String> validate(FullHttpRequest httpRequest) {
         Throwable cause = httpRequest.decoderResult().cause();
         if (cause != null) {
-            return Optional.of("This cannot be read as an HTTP/1.1 request: " + cause.getMessage());
+            return Optional.of("Malformed HTTP/1.1 request: " + cause.getMessage());
         }
         boolean hasSingleHost =
                 httpRequest.headers().getAll(HttpHeaderNames.HOST).size() == 1;
         return hasSingleHost || httpRequest.protocolVersion().equals(HttpVersion.HTTP_1_0)
                 ? Optional.empty()
-                : Optional.of("An HTTP/1.1 request must have one Host header (RFC 9112, section 3.2).");
+                : Optional.of("An HTTP/1.1 request must have exactly one Host header (RFC 9112, section 3.2).");
     }
 
     private Request toRequest(FullHttpRequest httpRequest) {
@@ -194,7 +192,7 @@ final class RequestHandler extends ChannelInboundHandlerAdapter {
     private void dispatch(Request request) {
         try {
             server.service().workerPool(caller).execute(() -> {
-                // Otherwise a client could fill the queue by asking and leaving, again and again.
+                // Skip reads for disconnected clients, which could otherwise fill the queue by repeatedly reconnecting.
                 if (channel.isActive() || !Router.Method.GET.matches(request.method())) {
                     Response response = router.handle(request);
                     runOnEventLoop(() -> send(request, response));
@@ -206,14 +204,14 @@ final class RequestHandler extends ChannelInboundHandlerAdapter {
     }
 
     /**
-     * Runs a task on the event loop, after all earlier ones. If the event loop has ended, the connection is closed
-     * already, and the task is dropped: an uncaught exception would end the agent while it is still cleaning up.
+     * Queues a task on the event loop. If the loop has shut down, the connection is already closed and the task is
+     * dropped, because an uncaught exception would terminate the agent during cleanup.
      */
     void runOnEventLoop(Runnable task) {
         try {
             channel.eventLoop().execute(task);
         } catch (RejectedExecutionException e) {
-            log.debug("{} is sent nothing more, because the agent is shutting down", caller.name());
+            log.debug("Dropping response to {}: the agent is shutting down", caller.name());
         }
     }
 
@@ -221,7 +219,7 @@ final class RequestHandler extends ChannelInboundHandlerAdapter {
         if (response instanceof Response.Document document) {
             send(document);
         } else if (request.method().equals("HEAD")) {
-            // Only the head is sent, so no body is made.
+            // Do not produce the body for a HEAD request.
             sendHeaders(response.mediaType(), ResponseStream.UNKNOWN_LENGTH);
             endResponse();
         } else if (channel.isActive()) {
@@ -242,7 +240,6 @@ final class RequestHandler extends ChannelInboundHandlerAdapter {
         }
     }
 
-    /** Sends a whole document. */
     void send(Response.Document document) {
         stream = null;
         ByteBuf body = Unpooled.copiedBuffer(document.body(), StandardCharsets.UTF_8);
@@ -255,10 +252,10 @@ final class RequestHandler extends ChannelInboundHandlerAdapter {
     }
 
     /**
-     * Sends the head of an answer whose body follows.
+     * Sends the headers of a streamed response.
      *
-     * @param length of the body; negative if it is not known. Then the body comes in chunks, or up to the end of the
-     *     connection
+     * @param length the body length, or a negative value if unknown. In that case, the body is chunked or ends when the
+     *     connection closes
      */
     void sendHeaders(String mediaType, long length) {
         HttpResponse response = new DefaultHttpResponse(HttpVersion.HTTP_1_1, HttpResponseStatus.OK);
@@ -271,12 +268,11 @@ final class RequestHandler extends ChannelInboundHandlerAdapter {
         channel.write(response).addListener(ChannelFutureListener.CLOSE_ON_FAILURE);
     }
 
-    /** Ends a body. */
     void endResponse() {
         channel.writeAndFlush(LastHttpContent.EMPTY_LAST_CONTENT).addListener(this::onResponseWritten);
     }
 
-    /** Sets the headers of every answer. An answer is true only for a moment, so it must not be cached. */
+    /** Responses describe transient state, so they must not be cached. */
     private void setCommonHeaders(HttpResponse response, String mediaType) {
         response.headers().set(HttpHeaderNames.CONTENT_TYPE, mediaType);
         response.headers().set(HttpHeaderNames.CACHE_CONTROL, HttpHeaderValues.NO_STORE);
@@ -288,7 +284,7 @@ final class RequestHandler extends ChannelInboundHandlerAdapter {
     private void onResponseWritten(Future<?> writeFuture) {
         stream = null;
         if (closeAfterResponse || !writeFuture.isSuccess()) {
-            close("the last answer was given");
+            close("final response sent");
             return;
         }
         requestInFlight = false;
@@ -302,14 +298,14 @@ final class RequestHandler extends ChannelInboundHandlerAdapter {
             if (idle.state() == IdleState.WRITER_IDLE && stream != null) {
                 stream.sendHeartbeat();
             } else if (idle.state() == IdleState.ALL_IDLE && !requestInFlight) {
-                close("it is idle");
+                close("idle timeout");
             }
         } else {
             ctx.fireUserEventTriggered(event);
         }
     }
 
-    /** Closes the connection as soon as a running request is answered. */
+    /** Closes the connection once any in-flight request has completed. */
     void onServerShutdown() {
         closeAfterResponse = true;
         if (stream != null) {
@@ -327,7 +323,7 @@ final class RequestHandler extends ChannelInboundHandlerAdapter {
         ctx.fireChannelInactive();
     }
 
-    /** Netty catches everything. But an error, such as a lack of memory, must end the agent, as on every other thread. */
+    /** Netty catches all throwables, but an {@link Error} must terminate the agent, as it does on other threads. */
     @Override
     public void exceptionCaught(ChannelHandlerContext ctx, Throwable cause) {
         if (cause instanceof Error) {
@@ -336,10 +332,10 @@ final class RequestHandler extends ChannelInboundHandlerAdapter {
         } else if (cause instanceof IOException
                 || cause instanceof CodecException
                 || cause instanceof ChannelException) {
-            log.debug("connection of {} closed: {}", caller.name(), cause.getMessage());
+            log.debug("Connection from {} closed: {}", caller.name(), cause.getMessage());
         } else {
-            log.error("connection of {} closed by an internal error", caller.name(), cause);
+            log.error("Internal error on connection from {}", caller.name(), cause);
         }
-        close("it had an error");
+        close("connection error");
     }
 }

@@ -5,12 +5,12 @@ import io.etcdagent.daemon.data.Output;
 import io.etcdagent.protocol.Routes;
 import java.util.Map;
 
-/** The answer of a route. */
+/** The result of a route. */
 public sealed interface Response {
 
     String mediaType();
 
-    /** A whole answer. */
+    /** A response with a complete body. */
     record Document(int status, String mediaType, String body, Map<String, String> headers) implements Response {
 
         public Document(int status, String mediaType, String body) {
@@ -22,7 +22,7 @@ public sealed interface Response {
         }
     }
 
-    /** Events, each a line of JSON. Their source does not wait, so a client that reads too slowly is disconnected. */
+    /** A stream of JSON events. The source does not support backpressure, so slow clients are disconnected. */
     record Events<T extends Record>(EventSource<T> source) implements Response {
 
         @Override
@@ -32,10 +32,10 @@ public sealed interface Response {
     }
 
     /**
-     * A body that a thread of its own writes, as fast as the client reads. If the writer throws after the beginning,
-     * the body ends there, unfinished; if it consists of lines of JSON, the last one says why.
+     * A body that is written on a separate thread with backpressure. If the writer fails after the first write, the
+     * body is truncated, and a JSON lines body ends with a problem line.
      *
-     * @param unbounded whether it goes on until the client leaves
+     * @param unbounded whether the body continues until the client disconnects
      */
     record Body(String mediaType, boolean unbounded, BodyWriter writer) implements Response {}
 
@@ -44,24 +44,24 @@ public sealed interface Response {
         void write(Output output) throws ApiException, ClientDisconnectedException;
     }
 
-    /** Where events come from. */
+    /** A source of events. */
     @FunctionalInterface
     interface EventSource<T> {
 
         /**
-         * Gives the subscriber all events so far, and then each new one.
+         * Sends all past events to the subscriber, followed by new ones.
          *
-         * @return ends the subscription; may be run more than once, by any thread
+         * @return an idempotent, thread-safe action that unsubscribes
          */
         Runnable subscribe(Subscriber<? super T> subscriber) throws ApiException;
     }
 
-    /** Receives events, from one thread at a time. Its methods return soon and never throw. */
+    /** Receives events from one thread at a time. Methods must not block or throw. */
     interface Subscriber<T> {
 
         void onNext(T event);
 
-        /** There are no more events. */
+        /** Signals the end of the stream. */
         void onComplete();
     }
 }

@@ -19,25 +19,23 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * An answer that is sent piece by piece while it is made. The writer of a body waits for the client: it makes one part
- * while the previous one is being sent. The source of events does not wait, so a client that reads them too slowly is
- * disconnected.
+ * Streams a response while it is being produced. A body writer is subject to backpressure: it produces one chunk while
+ * the previous one is being sent. An event source is not, so slow clients are disconnected.
  *
- * <p>Other threads write and send events. The event loop puts them on the connection in the same order, and it alone
- * decides how the answer ends. There is no lock here, so the source of the events may hold a lock of its own while it
- * calls this, and take the same lock when the subscription ends.
+ * <p>Writers and event sources run on other threads. The event loop sends their output in order and decides how the
+ * response ends. This class takes no locks, so an event source may hold its own lock while publishing and acquire the
+ * same lock when unsubscribing.
  */
 final class ResponseStream implements Runnable, Output, Response.Subscriber<Record> {
 
     private static final Logger log = LoggerFactory.getLogger(ResponseStream.class);
 
-    /** The length of a body that is not known before its end. */
     static final long UNKNOWN_LENGTH = -1;
 
-    private static final String CLIENT_DISCONNECTED = "the client has left, or has read nothing for too long";
+    private static final String CLIENT_DISCONNECTED = "the client disconnected or stopped reading";
     private static final byte NEWLINE = '\n';
 
-    /** How many bytes of events may wait for a client that does not read. */
+    /** The maximum size of the events buffered for a slow client. */
     private static final int MAX_PENDING_BYTES = 64 * 1024;
 
     private final RequestHandler connection;
@@ -47,27 +45,26 @@ final class ResponseStream implements Runnable, Output, Response.Subscriber<Reco
     private final Response response;
     private final boolean jsonLines;
 
-    /** The permit to write one part, which is returned when the client has read the part, or has left. */
+    /** Allows one chunk in flight. Released when the chunk has been written or the client disconnects. */
     private final Semaphore writePermit = new Semaphore(1);
 
-    // Used by the writing thread. The event loop reads the length with the first part.
+    // Confined to the writer thread, except that the event loop reads the length with the first chunk.
     private long length = UNKNOWN_LENGTH;
     private long bytesWritten;
 
-    /** Whether the answer has ended: all was sent, or the client is gone. */
+    /** Whether the response has completed or the client has disconnected. */
     private volatile boolean closed;
 
     private volatile Runnable whenGone = () -> {};
 
-    // Used by the event loop only.
+    // Confined to the event loop.
     private boolean headersSent;
     private boolean atLineStart = true;
     private long pendingBytes;
 
-    /** There is no limit at first, because all earlier events are sent at once, however fast the client reads. */
+    /** Initially unlimited, because all past events are replayed at once. */
     private long pendingBytesLimit = Long.MAX_VALUE;
 
-    /** Sends nothing before it is run. */
     ResponseStream(RequestHandler connection, Channel channel, Router router, Request request, Response response) {
         this.connection = connection;
         this.channel = channel;
@@ -81,7 +78,7 @@ final class ResponseStream implements Runnable, Output, Response.Subscriber<Reco
         return response;
     }
 
-    /** Writes the body, or subscribes to the events. May block for as long as the client takes. */
+    /** Writes the body or subscribes to the events. May block until the client has read the body. */
     @Override
     public void run() {
         try {
@@ -95,7 +92,7 @@ final class ResponseStream implements Runnable, Output, Response.Subscriber<Reco
             abort(e.getMessage());
         } catch (ApiException | RuntimeException e) {
             if (closed) {
-                // The client has left, and the writer has failed only because of that.
+                // The writer failed only because the client disconnected.
                 abort(CLIENT_DISCONNECTED);
             } else {
                 Problem problem = router.problem(request, e);
@@ -106,14 +103,14 @@ final class ResponseStream implements Runnable, Output, Response.Subscriber<Reco
 
     private void abort(@Nullable String reason) {
         log.debug(
-                "the answer to {} for {} was not sent completely: {}",
+                "Aborted response to {} for {}: {}",
                 request.target(),
                 request.caller().name(),
                 reason);
-        connection.close("its answer is incomplete");
+        connection.close("incomplete response");
     }
 
-    // --- A body, written by one thread
+    // --- Body output, called by the writer thread
 
     @Override
     public void setContentLength(long bytes) {
@@ -135,7 +132,7 @@ final class ResponseStream implements Runnable, Output, Response.Subscriber<Reco
             writePermit.release();
             throw new ClientDisconnectedException(CLIENT_DISCONNECTED);
         }
-        // Copied to a direct buffer, which the kernel can read, and not to the small heap.
+        // Use a direct buffer to keep the chunk off the small heap.
         ByteBuf chunk = channel.alloc().directBuffer(count).writeBytes(bytes, offset, count);
         bytesWritten += count;
         connection.runOnEventLoop(() -> send(chunk).addListener(this::onChunkWritten));
@@ -150,13 +147,12 @@ final class ResponseStream implements Runnable, Output, Response.Subscriber<Reco
     }
 
     /**
-     * Ends the body. If it does not have the announced length, the connection is closed, because the client notices
-     * only that.
+     * Ends the body. On a length mismatch, the connection is closed, which is the only way to signal the error to the
+     * client.
      */
     private void complete() throws ClientDisconnectedException {
         if (length != UNKNOWN_LENGTH && bytesWritten != length) {
-            throw new ClientDisconnectedException(
-                    "it ended after " + bytesWritten + " of the " + length + " bytes that were announced");
+            throw new ClientDisconnectedException("wrote " + bytesWritten + " bytes, but Content-Length is " + length);
         }
         connection.runOnEventLoop(this::finish);
     }
@@ -169,7 +165,7 @@ final class ResponseStream implements Runnable, Output, Response.Subscriber<Reco
         }
     }
 
-    // --- Events, sent by any thread
+    // --- Event output, called by any thread
 
     private void subscribe(Response.Events<?> events) throws ApiException {
         onDisconnect(events.source().subscribe(this));
@@ -193,11 +189,11 @@ final class ResponseStream implements Runnable, Output, Response.Subscriber<Reco
         }
         if (pendingBytes + size > pendingBytesLimit) {
             log.warn(
-                    "{} does not read the events it follows: more than {} bytes are waiting; its connection is closed",
+                    "Disconnecting slow client {}: more than {} bytes of events are pending",
                     request.caller().name(),
                     MAX_PENDING_BYTES);
             markClosed();
-            connection.close("its client does not read");
+            connection.close("slow client");
             return;
         }
         pendingBytes += size;
@@ -209,7 +205,7 @@ final class ResponseStream implements Runnable, Output, Response.Subscriber<Reco
         connection.runOnEventLoop(this::finish);
     }
 
-    // --- What is sent: on the event loop
+    // --- Called on the event loop
 
     private void ensureHeadersSent() {
         if (!headersSent) {
@@ -228,14 +224,14 @@ final class ResponseStream implements Runnable, Output, Response.Subscriber<Reco
         return Unpooled.wrappedBuffer(Messages.toBytes(message), new byte[] {NEWLINE});
     }
 
-    /** Sends an empty line, which shows that the stream is alive; only between two lines. */
+    /** Sends an empty line, unless a line is partially written. */
     void sendHeartbeat() {
         if (headersSent && !closed && jsonLines && atLineStart) {
             send(Unpooled.wrappedBuffer(new byte[] {NEWLINE})).addListener(ChannelFutureListener.CLOSE_ON_FAILURE);
         }
     }
 
-    /** Ends the answer properly, so that the client knows that it has all of it. */
+    /** Ends the response normally. */
     private void finish() {
         if (!closed) {
             ensureHeadersSent();
@@ -244,7 +240,7 @@ final class ResponseStream implements Runnable, Output, Response.Subscriber<Reco
         }
     }
 
-    /** Tells the client that the answer failed: by another answer, by a last line, or by closing the connection. */
+    /** Reports a failure as an error response, as a final line, or by closing the connection. */
     private void fail(Problem problem) {
         if (closed) {
             return;
@@ -255,7 +251,7 @@ final class ResponseStream implements Runnable, Output, Response.Subscriber<Reco
             return;
         }
         log.warn(
-                "the answer to {} for {} is incomplete: {}",
+                "Incomplete response to {} for {}: {}",
                 request.target(),
                 request.caller().name(),
                 problem.detail());
@@ -263,13 +259,11 @@ final class ResponseStream implements Runnable, Output, Response.Subscriber<Reco
             send(encodeLine(InspectLine.of(problem))).addListener(ChannelFutureListener.CLOSE_ON_FAILURE);
             finish();
         } else {
-            connection.close("its answer is incomplete");
+            connection.close("incomplete response");
         }
     }
 
-    /**
-     * When the server closes, events end properly. A body is cut off, so that the client sees that it is incomplete.
-     */
+    /** Ends an event stream normally, but aborts a body so that the client can tell that it is incomplete. */
     void onServerShutdown() {
         if (response instanceof Response.Events) {
             finish();
@@ -278,11 +272,11 @@ final class ResponseStream implements Runnable, Output, Response.Subscriber<Reco
         }
     }
 
-    /** Marks the answer as ended, and runs what was to be done then. */
+    /** Marks the response as closed and runs the disconnect callback. */
     void markClosed() {
         if (!closed) {
             closed = true;
-            // The writer may be waiting for a part that will never be sent.
+            // Unblock a writer that is waiting for a chunk that will never be sent.
             writePermit.release();
             whenGone.run();
         }

@@ -2,15 +2,15 @@ package io.etcdagent.daemon.http;
 
 import io.etcdagent.protocol.WireEnum;
 
-/** What a caller may do; each role includes those before it. */
+/** The permissions of a caller. Each role includes the preceding ones. */
 public enum Role implements WireEnum {
-    /** Nothing. */
+    /** No access. */
     NONE,
-    /** Health, status, gates, lock, metrics. */
+    /** Read access to health, status, gates, the lock and metrics. */
     OBSERVE,
-    /** The data in etcd. */
+    /** Read access to the data in etcd. */
     INSPECT,
-    /** Everything. */
+    /** Full access. */
     OPERATE;
 
     public boolean includes(Role other) {

@@ -14,11 +14,10 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Finds the route of a request, checks the caller's role, and calls the route. Every failure becomes a problem
- * document.
+ * Matches a request to a route, authorizes the caller and invokes the route. Failures are converted to problem
+ * documents.
  *
- * <p>A request that changes something has its line in the {@link AuditLog} before it is answered, and so has one that
- * reads data, or that the caller's role does not allow.
+ * <p>Mutating requests, data reads and denied requests are written to the {@link AuditLog} before the response is sent.
  */
 public final class Router {
 
@@ -29,7 +28,7 @@ public final class Router {
     private final AuditLog audit;
     private final SecureRandom random = new SecureRandom();
 
-    /** The methods that routes are made of. HEAD is no route of its own: it is GET without the body. */
+    /** The supported HTTP methods. HEAD is served by the GET route. */
     public enum Method {
         GET,
         POST,
@@ -40,7 +39,7 @@ public final class Router {
         }
     }
 
-    /** Answers the requests of a route. May block; it runs on a worker's thread. */
+    /** Handles the requests for a route. Runs on a worker thread and may block. */
     @FunctionalInterface
     public interface Endpoint {
         Response handle(Request request) throws ApiException;
@@ -49,14 +48,14 @@ public final class Router {
     /**
      * A route.
      *
-     * @param path as in OpenAPI: a segment in braces stands for any that is not empty, as in
-     *     {@code /v1/operations/{id}}
-     * @param role the least that the caller must have
-     * @param mediaType of its answers, except for errors
+     * @param path an OpenAPI path template such as {@code /v1/operations/{id}}, in which a variable matches one
+     *     non-empty segment
+     * @param role the minimum required role
+     * @param mediaType the media type of successful responses
      */
     public record Route(Method method, String path, Role role, String mediaType, Endpoint endpoint) {
 
-        /** The values of the path's variables, by name, if the path fits. */
+        /** Returns the path variables, or empty if the path does not match. */
         private Optional<Map<String, String>> match(List<String> segments) {
             String[] template = path.substring(1).split("/", -1);
             if (segments.size() != template.length) {
@@ -81,9 +80,9 @@ public final class Router {
     }
 
     /**
-     * Makes a router for these routes.
+     * Creates a router.
      *
-     * @param forbiddenHint tells a caller whose role is too low how to get a higher one
+     * @param forbiddenHint tells a denied caller how to obtain a higher role
      */
     public Router(List<Route> routes, String forbiddenHint, AuditLog audit) {
         this.routes = List.copyOf(routes);
@@ -91,7 +90,7 @@ public final class Router {
         this.audit = audit;
     }
 
-    /** Answers on the calling thread, which blocks for as long as the route does. */
+    /** Handles a request on the calling thread. */
     public Response handle(Request request) {
         Response response;
         try {
@@ -102,13 +101,13 @@ public final class Router {
         return response instanceof Response.Document document ? auditIfRequired(request, document) : response;
     }
 
-    /** The answer to a request for which no thread is free. */
+    /** Returns the response for a request that the worker pool rejected. */
     Response.Document busy(Request request) {
-        Problem problem = ProblemType.BUSY.toProblem("Too many requests are waiting. Nothing was done; try again.");
+        Problem problem = ProblemType.BUSY.toProblem("Too many pending requests. Try again later.");
         return auditIfRequired(request, document(problem).withHeader("Retry-After", "1"));
     }
 
-    /** The answer to what could not be read as a request. */
+    /** Returns the response for a request that could not be parsed. */
     Response.Document malformed(Caller caller, Problem problem) {
         audit.recordMalformed(caller, problem);
         return document(problem);
@@ -118,21 +117,18 @@ public final class Router {
         return new Response.Document(problem.status(), Routes.PROBLEM_JSON, Messages.toJson(problem));
     }
 
-    /**
-     * The problem that describes a failure to the client. For an internal error it contains an id, by which the log has
-     * the details.
-     */
+    /** Converts a failure to a problem. An internal error is logged and reported only by its ID. */
     Problem problem(Request request, Exception failure) {
         if (failure instanceof ApiException apiException) {
             return apiException.problem();
         }
         String id = HexFormat.of().toHexDigits(random.nextInt());
-        log.error("error {} while answering {} {}", id, request.method(), request.target(), failure);
-        return ProblemType.INTERNAL_ERROR.toProblem("This is a bug in the agent. Its log has the details under the ID "
-                + id + ": journalctl -u etcd-agent | grep -A 30 " + id);
+        log.error("Internal error {} while handling {} {}", id, request.method(), request.target(), failure);
+        return ProblemType.INTERNAL_ERROR.toProblem("This is a bug in the agent. To see the details of error ID " + id
+                + ": journalctl -u etcd-agent | grep -A 30 " + id);
     }
 
-    /** Writes the audit line before the answer is sent, so that nobody gets an answer without one. */
+    /** Writes the audit line first, so that no response is sent without one. */
     private Response.Document auditIfRequired(Request request, Response.Document response) {
         boolean readOnly = Method.GET.matches(request.method());
         if (!readOnly || response.status() == ProblemType.FORBIDDEN.status()) {
@@ -157,43 +153,42 @@ public final class Router {
             }
         }
         if (allowed.isEmpty()) {
-            throw ProblemType.NOT_FOUND.toException("No route has this path; GET /openapi.yaml describes them all.");
+            throw ProblemType.NOT_FOUND.toException("Unknown path. See GET /openapi.yaml for the available routes.");
         }
         String allow = String.join(", ", allowed);
-        return document(ProblemType.METHOD_NOT_ALLOWED.toProblem("This path supports " + allow + '.'))
+        return document(ProblemType.METHOD_NOT_ALLOWED.toProblem("Allowed methods: " + allow + '.'))
                 .withHeader("Allow", allow);
     }
 
     private Response invoke(Route route, Request request, Map<String, String> variables) throws ApiException {
         Caller caller = request.caller();
         if (!caller.role().includes(route.role())) {
-            throw ProblemType.FORBIDDEN.toException(route + " needs the role "
-                    + route.role().wireName() + "; you, " + caller.name() + ", have "
+            throw ProblemType.FORBIDDEN.toException(route + " requires the role "
+                    + route.role().wireName() + ", but " + caller.name() + " has the role "
                     + caller.role().wireName() + ". " + forbiddenHint);
         }
-        // A parameter that would be ignored, such as ?dryRun=true, must not turn into the real thing.
+        // Ignoring a parameter such as ?dryRun=true would run the real operation.
         if (route.method() != Method.GET && request.hasQuery()) {
             throw ProblemType.BAD_REQUEST.toException(
-                    route + " takes no query parameters; send them in the body. Nothing was done.");
+                    route + " takes no query parameters. Send options in the request body. Nothing was changed.");
         }
-        // No browser sends a form as JSON, so this also keeps out forms on other web sites.
+        // HTML forms cannot send JSON, so this also prevents cross-site form posts.
         if (route.method() == Method.POST && !isJson(request)) {
-            throw ProblemType.UNSUPPORTED_MEDIA_TYPE.toException(
-                    route + " takes JSON: send the header Content-Type: application/json.");
+            throw ProblemType.UNSUPPORTED_MEDIA_TYPE.toException(route + " requires Content-Type: application/json.");
         }
         if (route.role() == Role.INSPECT) {
             audit.recordRead(request);
         }
         request.bind(variables);
         Response response = route.endpoint().handle(request);
-        // Probes and scrapers read the routes with plain text, and add parameters of their own.
+        // Probes and scrapers may add their own parameters to the plain-text routes.
         if (!route.mediaType().startsWith("text/")) {
             request.rejectUnknownParameters();
         }
         return response;
     }
 
-    /** Whether the body is JSON. Parameters of the media type, such as the character set, do not matter. */
+    /** Checks the Content-Type, ignoring parameters such as the charset. */
     private static boolean isJson(Request request) {
         String mediaType = request.header("Content-Type").orElse("").split(";", 2)[0];
         return mediaType.strip().equalsIgnoreCase(Routes.JSON);

@@ -20,29 +20,26 @@ import javax.net.ssl.SSLException;
 import javax.net.ssl.X509TrustManager;
 
 /**
- * The listener's TLS settings, made from one version of its files. It speaks TLS 1.2 and 1.3, with authenticated
- * encryption (AEAD) and forward secrecy (ECDHE), and requires a client certificate. The implementation is the JDK's.
- *
- * @param context creates the TLS side of connections
- * @param trustManager verifies the clients' certificates
+ * The TLS configuration built from one version of the listener's files. It uses the JDK provider, allows TLS 1.2 and
+ * 1.3 withAEAD ciphers andECDHE, and requires a client certificate.
  */
 record ServerTls(SslContext context, X509TrustManager trustManager) {
 
     private static final String[] PROTOCOLS = {"TLSv1.3", "TLSv1.2"};
 
-    /** The JDK keeps twenty thousand sessions by default, each with the client's certificates. */
+    /** The JDK default is about 20,000 sessions, each of which retains the client's certificates. */
     private static final int SESSION_CACHE_SIZE = 64;
 
     private static final long SESSION_TIMEOUT_SECONDS = 600;
 
-    /** Any value will do, because only the certificate is checked. */
+    /** The value is irrelevant, because only the certificate is checked. */
     private static final String AUTH_TYPE = "UNKNOWN";
 
     /**
-     * Reads the files.
+     * Loads the files.
      *
-     * @throws TlsFilesException if a file is missing, unreadable or not PEM of its kind, or if the key does not match
-     *     the certificate
+     * @throws TlsFilesException if a file is missing, unreadable or malformed, or the key does not match the
+     *     certificate
      */
     static ServerTls read(TlsListener.TlsFiles files) throws TlsFilesException {
         KeyManagerFactory keyManagers = KeyManagers.read(AgentPem.of(files.cert()), AgentPem.of(files.key()));
@@ -53,7 +50,7 @@ record ServerTls(SslContext context, X509TrustManager trustManager) {
                     .trustManager(trustManager)
                     .clientAuth(ClientAuth.REQUIRE)
                     .protocols(PROTOCOLS)
-                    // HTTP/2 allows exactly the ciphers with AEAD and ECDHE.
+                    // The HTTP/2 list contains exactly the AEAD ciphers with ECDHE.
                     .ciphers(CipherOrder.fastestFirst(Http2SecurityUtil.CIPHERS), SupportedCipherSuiteFilter.INSTANCE)
                     .sessionCacheSize(SESSION_CACHE_SIZE)
                     .sessionTimeout(SESSION_TIMEOUT_SECONDS)
@@ -65,9 +62,9 @@ record ServerTls(SslContext context, X509TrustManager trustManager) {
     }
 
     /**
-     * Why a client's certificate is not valid now; empty if it is.
+     * Returns an error message if the client certificate is not currently valid.
      *
-     * @param chain the client's certificate, followed by the other certificates that it sent
+     * @param chain the certificate chain sent by the client, leaf first
      */
     Optional<String> validate(List<X509Certificate> chain, Instant now) {
         Optional<String> expiryError = checkExpiry(chain.get(0), now);
@@ -78,16 +75,16 @@ record ServerTls(SslContext context, X509TrustManager trustManager) {
             trustManager.checkClientTrusted(chain.toArray(X509Certificate[]::new), AUTH_TYPE);
             return Optional.empty();
         } catch (CertificateException e) {
-            return Optional.of("none of the current CAs has signed it: " + e.getMessage());
+            return Optional.of("not signed by a trusted CA: " + e.getMessage());
         }
     }
 
     /**
-     * Whether, and when, the certificate expired. The JDK does not check this for a certificate that is itself among
-     * the trusted ones.
+     * Returns an error message if the certificate has expired. The JDK skips this check for a certificate that is
+     * itself a trust anchor.
      */
     static Optional<String> checkExpiry(X509Certificate certificate, Instant now) {
         Instant notAfter = certificate.getNotAfter().toInstant();
-        return notAfter.isBefore(now) ? Optional.of("it expired at " + notAfter) : Optional.empty();
+        return notAfter.isBefore(now) ? Optional.of("expired at " + notAfter) : Optional.empty();
     }
 }

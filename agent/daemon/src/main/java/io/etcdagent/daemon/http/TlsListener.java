@@ -42,28 +42,27 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Serves the API over mutual TLS, for controllers on other machines. It has its own event loop, threads and limits, so
- * remote clients cannot use up those of the control socket.
+ * Serves the API over mutual TLS for remote controllers. It has its own event loop, threads and limits, so that remote
+ * clients cannot starve the control socket.
  *
- * <p>The agent works without it. As long as its files cannot be used or its address is not available, it reports that
- * and keeps trying. Once open, it stays open: if its files are replaced by unusable ones, it keeps using the old ones.
+ * <p>The agent does not depend on this listener. If the files are unusable or the address is unavailable, the listener
+ * reports the error and retries. Once open, it keeps its previous files if they are replaced with unusable ones.
  *
- * <p>A client's certificate must be valid for as long as the connection lasts, and not only when it is opened.
+ * <p>Client certificates are validated for the lifetime of a connection, not only during the handshake.
  */
 public final class TlsListener implements AutoCloseable {
 
     private static final Logger log = LoggerFactory.getLogger(TlsListener.class);
 
     private static final String FORBIDDEN_HINT =
-            "ETCD_AGENT_REMOTE_OBSERVE, _INSPECT and _OPERATE in /etc/default/etcd-agent on that host say whose"
-                    + " certificates have which role.";
+"Roles are assigned by ETCD_AGENT_REMOTE_OBSERVE, _INSPECT and _OPERATE in /etc/default/etcd-agent on the agent's host.";
     private static final int WORKER_THREADS = 2;
     private static final Duration POLL_INTERVAL = Duration.ofMillis(500);
 
-    /** A connection is closed if the client acknowledges no data for this time. */
+    /** The maximum time that sent data may remain unacknowledged. */
     private static final int TCP_USER_TIMEOUT_MILLIS = 30_000;
 
-    /** Limits for texts from clients in the log: names in certificates, and reasons for rejections. */
+    /** Limits for untrusted text in the log. */
     private static final int MAX_NAME_LENGTH = 100;
 
     private static final int MAX_REASON_LENGTH = 200;
@@ -78,28 +77,28 @@ public final class TlsListener implements AutoCloseable {
     private final ThreadPoolExecutor observerPool;
     private final HttpServer server;
 
-    /** Runs the computations of handshakes, which would block an event loop for too long. */
+    /** Runs the CPU-intensive handshake tasks off the event loop. */
     private final ExecutorService handshakeExecutor;
 
-    /** Checks the files and the connections. */
+    /** Reloads the files and revalidates the connections. */
     private final Loop pollLoop;
 
     private final Set<Connection> connections = ConcurrentHashMap.newKeySet();
 
-    /** The number of handshakes that are running. Used by the event loop only. */
+    /** Confined to the event loop. */
     private int activeHandshakes;
 
     private @Nullable Channel listener;
 
-    /** Why the listener could not bind to its address, for operators. */
-    private volatile Optional<String> bindError = Optional.empty();
+
+    private volatile @NullableString bindError;
 
     /**
-     * The files with the listener's certificates; all are PEM.
+     * The listener's PEM files.
      *
-     * @param cert the listener's certificate with its intermediates
-     * @param key its private key
-     * @param clientCa the CAs that sign clients' certificates
+     * @param cert the server certificate, followed by any intermediate certificates
+     * @param key the private key
+     * @param clientCa the CAs that sign client certificates
      */
     public record TlsFiles(Path cert, Path key, Path clientCa) {
 
@@ -107,7 +106,7 @@ public final class TlsListener implements AutoCloseable {
             return List.of(cert, key, clientCa);
         }
 
-        /** Reads the files, and says why they cannot be used, with the remedy; empty if they can. */
+        /** Loads the files and returns an error message if they are unusable. */
         public Optional<String> validate() {
             try {
                 ServerTls.read(this);
@@ -119,23 +118,22 @@ public final class TlsListener implements AutoCloseable {
     }
 
     /**
-     * Where the agent listens for clients on other machines, and what they may do.
+     * The listener configuration.
      *
-     * @param address an address of this host, or the wildcard address for all of them
+     * @param address a local address or the wildcard address
      */
     public record Settings(InetSocketAddress address, TlsFiles files, CertificateRoles roles) {
 
-        /** The files that contain certificates. */
+        /** Returns the files that contain certificates. */
         public List<Path> certificates() {
             return List.of(files.cert(), files.clientCa());
         }
     }
 
     /**
-     * How much clients may use.
+     * The resource limits of the listener.
      *
-     * @param maxHandshakes the number of handshakes at a time; further connections wait until they are accepted
-     * @param handshakeTimeout how long a handshake may take
+     * @param maxHandshakes the maximum number of concurrent handshakes. Further connections wait in the accept queue
      */
     record Limits(HttpServer.Limits http, int maxHandshakes, Duration handshakeTimeout) {
 
@@ -145,9 +143,9 @@ public final class TlsListener implements AutoCloseable {
     }
 
     /**
-     * Reads the files. Nothing is open before {@link #start}.
+     * Loads the files. The port is not opened until {@link #start} is called.
      *
-     * @param streamPool write streamed bodies; they stay the caller's
+     * @param streamPool the executor for streamed bodies, owned by the caller
      */
     public TlsListener(Settings settings, List<Router.Route> routes, Executor streamPool, Time time) {
         this(settings, Limits.defaults(), routes, streamPool, time);
@@ -158,16 +156,18 @@ public final class TlsListener implements AutoCloseable {
         this.limits = limits;
         this.address = NetUtil.toSocketAddressString(settings.address());
         this.files = new FileReloader<>(
-                "TLS listener files", settings.files().all(), () -> ServerTls.read(settings.files()), log, time::nanos);
+                "TLS listener files",
+                settings.files().all(),
+                () -> ServerTls.read(settings.files()),
+                log,
+                time::nanos);
         this.time = time;
         this.pollLoop = new Loop("remote-checks", this::poll, time);
         this.eventLoops = new MultiThreadIoEventLoopGroup(
                 1, new DefaultThreadFactory("remote-io", true), EpollIoHandler.newFactory());
-        // Each connection has one request at a time, so there is room for all of them to wait.
-        this.operatorPool =
-                HttpServer.newWorkerPool(WORKER_THREADS, limits.http().maxConnections(), "remote-worker");
-        this.observerPool =
-                HttpServer.newWorkerPool(WORKER_THREADS, limits.http().maxConnections(), "remote-observer");
+        // Each connection has at most one request in flight, so the queues cannot overflow.
+        this.operatorPool = HttpServer.newWorkerPool(WORKER_THREADS, limits.http().maxConnections(), "remote-worker");
+        this.observerPool = HttpServer.newWorkerPool(WORKER_THREADS, limits.http().maxConnections(), "remote-observer");
         this.handshakeExecutor = Executors.newSingleThreadExecutor(new DefaultThreadFactory("remote-tls", true));
         Router router = new Router(routes, FORBIDDEN_HINT, new AuditLog(System::nanoTime));
         this.server = new HttpServer(
@@ -176,13 +176,13 @@ public final class TlsListener implements AutoCloseable {
                 eventLoops.next());
     }
 
-    /** Opens the listener as soon as possible, without waiting for that. */
+    /** Opens the listener in the background. */
     public void start() {
-        error().ifPresent(error -> log.warn("{} See: etcd-agent --check-config", error));
+        error().ifPresent(error -> log.warn("{} To check the configuration: etcd-agent --check-config", error));
         pollLoop.start();
     }
 
-    /** Checks the clients' certificates first, because that works even if the files or the address cannot be used. */
+    /** Revalidates the connections first, so that a failure to reload or bind cannot prevent it. */
     private Duration poll() {
         connections.forEach(Connection::closeIfInvalid);
         files.reloadIfChanged();
@@ -208,15 +208,15 @@ public final class TlsListener implements AutoCloseable {
                 .awaitUninterruptibly();
         if (bindFuture.isSuccess()) {
             listener = bindFuture.channel();
-            bindError = Optional.empty();
-            log.info("the API is also served over TLS on {}", address);
+            bindError = null;
+            log.info("Serving the API over TLS on {}", address);
             return;
         }
         String error = "The TLS listener cannot bind to " + address + ": "
-                + bindFuture.cause().getMessage() + ". It keeps retrying; see: ss -ltnp 'sport = :"
+                + bindFuture.cause().getMessage() + ". The agent keeps retrying. To find the process using the port: ss -ltnp 'sport = :"
                 + settings.address().getPort() + "'.";
-        if (!bindError.equals(Optional.of(error))) {
-            bindError = Optional.of(error);
+if (!error.equals(bindError)) {
+bindError = error;
             log.warn("{}", error);
         }
     }
@@ -230,7 +230,7 @@ public final class TlsListener implements AutoCloseable {
         sslHandler.handshakeFuture().addListener(future -> updateHandshakeCount(channel, -1));
     }
 
-    /** Counts the running handshakes. At the limit, new connections wait in the kernel until a handshake has ended. */
+    /** Stops accepting connections while the handshake limit is reached. */
     private void updateHandshakeCount(Channel channel, int delta) {
         activeHandshakes += delta;
         if (channel.parent().isActive()) {
@@ -239,8 +239,8 @@ public final class TlsListener implements AutoCloseable {
     }
 
     /**
-     * Handles the end of a handshake. A client that has passed gets a name and a role, and is served from then on. All
-     * others are disconnected before they can send any HTTP.
+     * Assigns a name and a role to an authenticated client and starts serving it. Other clients are disconnected before
+     * any HTTP is read.
      */
     private final class HandshakeHandler extends ChannelInboundHandlerAdapter {
 
@@ -257,8 +257,8 @@ public final class TlsListener implements AutoCloseable {
             } else if (handshake.isSuccess()) {
                 admit(ctx);
             } else if (!(handshake.cause() instanceof ClosedChannelException)) {
-                // A client that has just left was not rejected. The TLS handler closes the connection after a failed
-                // handshake.
+                // A client that disconnected on its own is not a rejection. SslHandler closes the connection after a
+                // failed handshake.
                 logRejection(
                         ctx.channel(),
                         address(ctx.channel()),
@@ -278,8 +278,8 @@ public final class TlsListener implements AutoCloseable {
             Connection connection = new Connection(ctx.channel(), chain, caller, serverTls);
             Optional<String> error = connection.validate();
             if (error.isPresent()) {
-                logRejection(ctx.channel(), caller.name(), "its certificate is not valid: " + error.get());
-                HttpServer.close(ctx.channel(), "its certificate is not valid");
+                logRejection(ctx.channel(), caller.name(), "invalid certificate: " + error.get());
+                HttpServer.close(ctx.channel(), "invalid certificate");
                 return;
             }
             connections.add(connection);
@@ -289,16 +289,14 @@ public final class TlsListener implements AutoCloseable {
             }
         }
 
-        /** Errors before a client is admitted come from the client, and are no defects of the agent. */
+        /** Errors before authentication are caused by the client, so they are not logged as internal errors. */
         @Override
         public void exceptionCaught(ChannelHandlerContext ctx, Throwable cause) {
-            HttpServer.close(ctx.channel(), "it ended before it was served: " + cause);
+            HttpServer.close(ctx.channel(), "error before authentication: " + cause);
         }
     }
 
-    /**
-     * Logs a rejection, a few times for each host, so that a port scan does not hide the rejection of other clients.
-     */
+    /** Logs a rejection, rate limited per host so that a port scan cannot hide other rejections. */
     private void logRejection(Channel channel, String callerName, String reason) {
         String host = address(channel).replaceFirst(":[0-9]+$", "");
         server.logRejection(host, callerName, AuditLog.sanitize(reason, MAX_REASON_LENGTH));
@@ -311,8 +309,7 @@ public final class TlsListener implements AutoCloseable {
     }
 
     /**
-     * Names the client by its certificate, which is the same wherever it connects from. The name is put in quotes, and
-     * its own quotes are escaped.
+     * Identifies the client by its certificate, independently of its address. The common name is quoted and escaped.
      */
     private Caller caller(X509Certificate certificate, String remoteAddress) {
         CertificateRoles.Grant grant = settings.roles().grant(certificate);
@@ -331,14 +328,14 @@ public final class TlsListener implements AutoCloseable {
         return new Caller(client + " from " + remoteAddress, client, grant.role());
     }
 
-    /** A connection that is served, as long as its client's certificate is valid. */
+    /** An established connection, which is closed when its certificate becomes invalid. */
     private final class Connection {
 
         private final Channel channel;
         private final List<X509Certificate> chain;
         private final Caller caller;
 
-        /** The settings with which the certificate was last verified. */
+        /** The configuration with which the certificate was last verified. */
         private volatile ServerTls verifiedWith;
 
         Connection(Channel channel, List<X509Certificate> chain, Caller caller, ServerTls verifiedWith) {
@@ -349,10 +346,10 @@ public final class TlsListener implements AutoCloseable {
         }
 
         /**
-         * Why the certificate is not valid now; empty if it is. The CAs are consulted only once for each change of the
-         * files.
+         * Returns an error message if the certificate is not currently valid. The chain is verified only once per
+         * reload.
          */
-        @SuppressWarnings("ReferenceEquality") // It must be the same instance, not an equal one.
+        @SuppressWarnings("ReferenceEquality") // A new instance indicates a reload.
         Optional<String> validate() {
             ServerTls currentTls = files.latest().orElseThrow();
             if (currentTls == verifiedWith) {
@@ -365,45 +362,39 @@ public final class TlsListener implements AutoCloseable {
             return error;
         }
 
-        /**
-         * Closes the connection, whatever it is doing, if its certificate is no longer valid, or if that cannot be
-         * checked.
-         */
+        /** Closes the connection immediately if its certificate is no longer valid or cannot be checked. */
         void closeIfInvalid() {
             Optional<String> error;
             try {
                 error = validate();
             } catch (RuntimeException e) {
-                log.error("the certificate of {} could not be checked", caller.name(), e);
-                error = Optional.of("checking it failed with an internal error");
+                log.error("Cannot check the certificate of {}", caller.name(), e);
+                error = Optional.of("internal error during validation");
             }
             if (error.isPresent()) {
-                // Removed now, so that this is logged only once, however long closing takes.
+                // Remove it now, so that a slow close does not log this again.
                 connections.remove(this);
                 log.warn(
-                        "the connection of {} is closed, because its certificate is no longer valid: {}",
+                        "Closing connection from {}: certificate is no longer valid: {}",
                         caller.name(),
                         AuditLog.sanitize(error.get()));
-                HttpServer.close(channel, "its certificate is no longer valid");
+                HttpServer.close(channel, "certificate is no longer valid");
             }
         }
     }
 
-    /** What is wrong with the listener now, in a sentence for operators; empty if nothing is. */
+    /** Returns the listener's current error as a complete sentence, if any. */
     public Optional<String> error() {
         return files.error()
                 .map(error -> files.latest().isPresent()
-                        ? "The TLS listener keeps using its old files, because the new ones cannot be used: " + error
+                        ? "The TLS listener is still using its previous files because the new ones are invalid: " + error
                                 + "."
-                        : "The TLS listener on " + address + " is closed, because its files cannot be used: " + error
+                        : "The TLS listener on " + address + " is not open because its files are invalid: " + error
                                 + ".")
-                .or(() -> bindError);
+                .or(() -> Optional.ofNullable( bindError));
     }
 
-    /**
-     * Lets running answers finish, ends the streams, and closes every connection, within a few seconds. A second call
-     * does nothing.
-     */
+    /** Waits a few seconds for in-flight responses, ends all streams and closes all connections. Idempotent. */
     @Override
     public void close() {
         if (eventLoops.isShuttingDown()) {
@@ -418,7 +409,7 @@ public final class TlsListener implements AutoCloseable {
         operatorPool.shutdownNow();
         observerPool.shutdownNow();
         if (!eventLoops.shutdownGracefully(0, 1, TimeUnit.SECONDS).awaitUninterruptibly(2, TimeUnit.SECONDS)) {
-            log.debug("the event loop of the TLS listener is left behind");
+            log.debug("The TLS listener's event loop did not terminate in time");
         }
     }
 }

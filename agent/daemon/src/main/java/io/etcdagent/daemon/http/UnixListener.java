@@ -36,30 +36,28 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Serves the API on a Unix socket. The kernel says which user is at the other end: root and the agent's own user may do
- * everything. Any other user who can open the socket may only observe.
+ * Serves the API on a Unix socket. Callers are identified by their peer credentials: root and the agent's user are
+ * operators, and all other users are observers.
  *
- * <p>The socket is bound under a temporary name in the same directory, and renamed when its group and mode are right.
- * So the file is either complete or not there at all, and it replaces the file of a dead agent in one step. Netty
- * deletes the name that it has bound, whatever file has that name by then. With a temporary name it cannot delete
- * another agent's socket.
+ * <p>The socket is bound under a temporary name and renamed after its group and mode have been set, which atomically
+ * replaces a stale socket. The temporary name also protects another agent's socket, because on close Netty deletes the
+ * path that it bound, regardless of what is there by then.
  */
 public final class UnixListener implements AutoCloseable {
 
     private static final Logger log = LoggerFactory.getLogger(UnixListener.class);
 
-    private static final String FORBIDDEN_HINT =
-            "root and the user that the agent runs as may do everything: try sudo.";
+    private static final String FORBIDDEN_HINT = "Only root and the agent's user have full access. Try sudo.";
 
-    /** The package creates this group. Its members may connect. */
+    /** Created by the package. Members of this group may connect. */
     private static final String GROUP = "etcd-agent";
 
     private static final String TEMP_SUFFIX = ".new";
 
-    /** sun_path holds 108 bytes, the last of which is zero (unix(7)). */
+    /** sun_path holds 108 bytes, including the terminating NUL (unix(7)). */
     private static final int MAX_PATH_BYTES = 107;
 
-    /** The bits of a mode that say what kind of file it is, and their value for a socket (inode(7)). */
+    /** The file type mask and the socket file type from inode(7). */
     private static final int S_IFMT = 0170000;
 
     private static final int S_IFSOCK = 0140000;
@@ -78,14 +76,12 @@ public final class UnixListener implements AutoCloseable {
     }
 
     /**
-     * Opens the socket with mode 0660, and serves it until this is closed. Do not call it on an event loop.
+     * Opens the socket with mode 0660 and starts serving. Must not be called on an event loop. The caller retains
+     * ownership of the event loops and executors.
      *
-     * @param socket its directory must exist; the file of a dead agent is replaced
-     * @param eventLoops an epoll event loop group; like the threads, it stays the caller's
-     * @param operatorPool answer the requests of operators
-     * @param observerPool answer the requests of those who may only observe, so that they never keep an operator waiting
-     * @param streamPool write streamed bodies, each for as long as its client takes
-     * @throws IOException if the socket cannot be opened, with a message for operators
+     * @param socket the socket path. Its directory must exist, and a stale socket is replaced
+     * @param eventLoops an epoll event loop group
+     * @throws IOException with a user-facing message if the socket cannot be opened
      */
     public static UnixListener open(
             Path socket,
@@ -104,7 +100,7 @@ public final class UnixListener implements AutoCloseable {
         try {
             Files.deleteIfExists(tempPath);
         } catch (IOException e) {
-            throw new IOException("The socket of a dead agent cannot be removed: " + e, e);
+            throw new IOException("Cannot remove the stale socket: " + e, e);
         }
         LocalUsers users = LocalUsers.read();
 
@@ -128,8 +124,10 @@ public final class UnixListener implements AutoCloseable {
                 .bind(new DomainSocketAddress(tempPath.toString()))
                 .awaitUninterruptibly();
         if (!bindFuture.isSuccess()) {
-            throw new IOException("The control socket " + socket + " cannot be opened: "
-                    + bindFuture.cause().getMessage());
+            throw new IOException(
+                    "Cannot open the control socket " + socket + ": "
+                            + bindFuture.cause().getMessage(),
+                    binding.cause());
         }
         UnixListener unixListener = new UnixListener(path, bindFuture.channel(), operatorServer, observerServer);
         try {
@@ -137,62 +135,61 @@ public final class UnixListener implements AutoCloseable {
             return unixListener;
         } catch (IOException e) {
             unixListener.close();
-            throw new IOException("The control socket " + path + " cannot be created: " + e, e);
+            throw new IOException("Cannot create the control socket " + path + ": " + e, e);
         }
     }
 
     private static void checkPath(Path path, Path tempPath) throws IOException {
         int length = tempPath.toString().getBytes(StandardCharsets.UTF_8).length;
         if (length > MAX_PATH_BYTES) {
-            throw new IOException("The path of the control socket is too long: " + path + " has "
-                    + (length - TEMP_SUFFIX.length()) + " bytes, and Linux allows "
-                    + (MAX_PATH_BYTES - TEMP_SUFFIX.length()) + ". Choose a shorter one.");
+            throw new IOException("The control socket path is too long: " + path + " has "
+                    + (length - TEMP_SUFFIX.length()) + " bytes (limit: "
+                    + (MAX_PATH_BYTES - TEMP_SUFFIX.length()) + ").");
         }
-        Path directory = Objects.requireNonNull(path.getParent(), "an absolute path to a file has a parent");
+        Path directory = Objects.requireNonNull(path.getParent(), "socket path has no parent");
         if (!Files.isDirectory(directory)) {
-            throw new IOException("The directory of the control socket does not exist: " + directory
-                    + ". To create the package's /run/etcd-agent: systemd-tmpfiles --create");
+            throw new IOException("The control socket directory does not exist: " + directory
+                    + ". To create /run/etcd-agent: systemd-tmpfiles --create");
         }
     }
 
     /**
-     * Fails if another process may be using the file. Only a socket that refuses connections certainly has no listener.
+     * Fails if another process may be using the path. Only a refused connection proves that a socket has no listener.
      */
     private static void checkNotInUse(Path path) throws IOException {
         if (!Files.exists(path, LinkOption.NOFOLLOW_LINKS)) {
             return;
         }
-        // Devices and pipes refuse a connection, too, and must not be replaced.
+        // Devices and pipes also refuse connections, but must not be replaced.
         int mode = (Integer) Files.getAttribute(path, "unix:mode", LinkOption.NOFOLLOW_LINKS);
         if ((mode & S_IFMT) != S_IFSOCK) {
-            throw new IOException(
-                    "There is something other than a socket at " + path + ". Check what it is, and move it away.");
+            throw new IOException(path + " exists and is not a socket. Check the file and move it away.");
         }
         try (SocketChannel channel = SocketChannel.open(StandardProtocolFamily.UNIX)) {
-            // Non-blocking, because a listener whose queue is full would keep us waiting.
+            // Non-blocking, because connecting to a listener with a full backlog would block.
             channel.configureBlocking(false);
             channel.connect(UnixDomainSocketAddress.of(path));
         } catch (ConnectException e) {
             return;
         } catch (IOException e) {
-            throw new IOException("It is not known whether an agent listens on " + path + ": " + e.getMessage(), e);
+            throw new IOException(
+                    "Cannot determine whether an agent is listening on " + path + ": " + e.getMessage(), e);
         }
-        throw new IOException("Another process answers on " + path
-                + ". There can be only one agent per member; see which process it is: ss -xlp src " + path);
+        throw new IOException("Another process is listening on " + path
+                + ". Only one agent can run per member. To find the process: ss -xlp src " + path);
     }
 
-    /** Sets the group of the bound socket, then the mode that lets the group in, and then the final name. */
+    /** Sets the group before the mode grants it access, and then renames the socket into place. */
     private void publish(Path tempPath) throws IOException {
         try {
             GroupPrincipal group =
                     path.getFileSystem().getUserPrincipalLookupService().lookupPrincipalByGroupName(GROUP);
             Files.getFileAttributeView(tempPath, PosixFileAttributeView.class).setGroup(group);
         } catch (UserPrincipalNotFoundException e) {
-            log.debug("there is no group {}", GROUP);
+            log.debug("Group {} does not exist", GROUP);
         } catch (IOException e) {
             log.warn(
-                    "the control socket could not be given to the group {}, so only root and this agent's own user and"
-                            + " group can connect: {}",
+                    "Cannot assign the control socket to group {}, so only root and the agent's user and group can connect: {}",
                     GROUP,
                     e.getMessage());
         }
@@ -207,8 +204,8 @@ public final class UnixListener implements AutoCloseable {
     }
 
     /**
-     * Removes the socket file, unless it belongs to another agent by now. Then lets running answers finish, and closes
-     * every connection. Do not call it on an event loop.
+     * Removes the socket file unless another agent has replaced it, waits for in-flight responses and closes all
+     * connections. Must not be called on an event loop.
      */
     @Override
     public void close() {
@@ -218,17 +215,17 @@ public final class UnixListener implements AutoCloseable {
                 Files.deleteIfExists(path);
             }
         } catch (IOException e) {
-            log.warn("the control socket could not be removed; the next agent will replace it: {}", e.toString());
+            log.warn("Cannot remove the control socket, which will be replaced on the next start: {}", e.toString());
         }
         observerServer.close();
         operatorServer.close();
     }
 
     /**
-     * The users of this machine.
+     * Maps peer credentials to callers.
      *
-     * @param agentUid the effective user id of this process
-     * @param names user names by id, for people to read. Users of a directory service, and new ones, are missing
+     * @param agentUid the effective UID of this process
+     * @param names the user names by UID, for display only. Directory service users and users added later are missing
      */
     record LocalUsers(int agentUid, Map<Integer, String> names) {
 
@@ -239,12 +236,12 @@ public final class UnixListener implements AutoCloseable {
             try {
                 return new LocalUsers(agentUid, parsePasswd(Files.readAllLines(PASSWD, StandardCharsets.ISO_8859_1)));
             } catch (IOException e) {
-                log.info("{} cannot be read, so users are shown by number only: {}", PASSWD, e.getMessage());
+                log.info("Cannot read {}, so users are shown by UID only: {}", PASSWD, e.getMessage());
                 return new LocalUsers(agentUid, Map.of());
             }
         }
 
-        /** Parses the lines of passwd(5). If an id has several names, the first one counts, as in the C library. */
+        /** Parses passwd(5) lines. If a UID has several names, the first one wins, as in the C library. */
         static Map<Integer, String> parsePasswd(List<String> passwd) {
             Map<Integer, String> names = new HashMap<>();
             for (String line : passwd) {

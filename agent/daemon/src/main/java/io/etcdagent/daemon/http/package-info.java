@@ -1,11 +1,10 @@
 /**
- * A small HTTP server on Netty. It knows nothing of etcd.
+ * A small Netty-based HTTP server that is independent of etcd.
  *
- * <p>A request takes this path: a listener ({@link UnixListener}, {@link TlsListener} or {@link LoopbackListener})
- * accepts the connection and finds out who the {@link Caller} is, and which {@link Role} it has. {@link HttpServer}
- * gives each connection a {@link RequestHandler}, which passes the request to the {@link Router}, on a thread that may
- * block. The router finds the route and checks the role. The {@link Response} is a complete document, or is sent piece
- * by piece as a {@link ResponseStream}.
+ * <p>A listener ({@link UnixListener}, {@link TlsListener} or {@link LoopbackListener}) accepts a connection and
+ * determines the {@link Caller} and its {@link Role}. {@link HttpServer} attaches a {@link RequestHandler}, which
+ * passes each request to the {@link Router} on a worker thread. The router authorizes the caller and invokes the route.
+ * The {@link Response} is sent as a complete document or streamed by a {@link ResponseStream}.
  */
 @NullMarked
 package io.etcdagent.daemon.http;

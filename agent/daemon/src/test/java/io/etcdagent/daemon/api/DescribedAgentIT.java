@@ -11,11 +11,11 @@ import java.util.List;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
 
-/** Compares the answers of a real agent about a real member with the description of the API. */
+/** Checks the responses of a real agent against the OpenAPI specification. */
 @ExtendWith(SharedClusterExtension.class)
 final class DescribedAgentIT {
 
-    /** Its answer goes on until the client leaves. */
+    /** Skipped, because the response never ends. */
     private static final String WATCH_ROUTE = "GET /v1/watch";
 
     private final OpenApiSpec spec = new OpenApiSpec();

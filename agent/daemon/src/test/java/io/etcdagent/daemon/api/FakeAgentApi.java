@@ -44,50 +44,44 @@ import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.atomic.AtomicInteger;
 
 /**
- * A fake agent, which answers as a test says. The tests that use it are about HTTP. The real agent has tests of its
- * own, and could not be made to answer late, wrongly or too much when a test needs that.
+ * A programmable {@link AgentApi} for tests of the HTTP layer. Unlike the real agent, it can be made to block, fail or
+ * flood the client on demand.
  */
 public final class FakeAgentApi
         implements AgentApi.Health, AgentApi.Operations, AgentApi.Rollouts, AgentApi.Locks, AgentApi.Data {
 
-    /** What {@link #start} was called with. */
+    /** The arguments of a call to {@link #start}. */
     public record StartCall(OperationRequest request, Optional<IdempotencyKey> key, Caller caller) {}
 
-    /** A follower, and whether it has unsubscribed. */
+    /** A subscriber, and a latch that is released when it unsubscribes. */
     public record Subscription<T>(Response.Subscriber<? super T> subscriber, CountDownLatch closed) {}
 
     public volatile HealthReport health = Samples.health(Verdict.HEALTHY, Verdict.HEALTHY, false);
     public final Queue<StartCall> startCalls = new ConcurrentLinkedQueue<>();
-    /**
-     * Locked while a follower of an operation unsubscribes, as by a source that also holds it while it sends events.
-     */
+    /** Held while an operation subscriber unsubscribes, to mimic a source that also holds its lock while publishing. */
     public final Object publisherLock = new Object();
 
-    /** The events that a new follower of an operation gets at once. */
+    /** The events that are replayed to each new operation subscriber. */
     public volatile List<OperationEvent> pastEvents = List.of();
 
     public final BlockingQueue<Subscription<OperationEvent>> operationSubscriptions = new LinkedBlockingQueue<>();
     public final BlockingQueue<Subscription<RolloutView>> rolloutSubscriptions = new LinkedBlockingQueue<>();
 
-    /** How often a fresh report was requested. */
     final AtomicInteger refreshCount = new AtomicInteger();
 
-    /** The queries about the data. */
     public final BlockingQueue<Query> queries = new LinkedBlockingQueue<>();
 
-    /** Writes the answers to queries about the data. */
+    /** Writes the response to a data query. */
     public volatile QueryHandler onQuery = output -> {};
 
-    /** Something that writes. */
     @FunctionalInterface
     public interface QueryHandler {
         void run(Output output) throws ApiException, ClientDisconnectedException;
     }
 
-    /** Runs inside {@link #gates}: a test makes it block or throw. */
+    /** Runs inside {@link #gates}, so that a test can make that call block or throw. */
     public volatile GatesHandler onGates = () -> {};
 
-    /** A step that may refuse the request. */
     @FunctionalInterface
     public interface GatesHandler {
         void run() throws ApiException;
@@ -104,7 +98,7 @@ public final class FakeAgentApi
         return health;
     }
 
-    /** The routes of the agent, which call this fake. */
+    /** Returns the production routes, backed by this fake. */
     public List<Route> routes() {
         AgentApi api = new AgentApi(
                 this,
@@ -153,7 +147,7 @@ public final class FakeAgentApi
     @Override
     public LockView unlock(UnlockRequest request, Caller caller) throws ApiException {
         if (!request.operation().equals(Samples.OPERATION_ID)) {
-            throw ProblemType.CONFLICT.toException("the disruption record is of another operation");
+            throw ProblemType.CONFLICT.toException("The disruption record belongs to another operation.");
         }
         return Samples.LOCK;
     }
@@ -169,14 +163,14 @@ public final class FakeAgentApi
         startCalls.add(new StartCall(request, key, caller));
         if (request.allowOutage()) {
             throw new ApiException(ProblemType.REFUSED_BY_GATE.toProblem(
-                    "Member etcd-1 (7c37f7dc10558fae) is not stopped.", List.of(Samples.FAILED_GATE)));
+                    "Member etcd-1 (7c37f7dc10558fae) was not stopped.", List.of(Samples.FAILED_GATE)));
         }
-        return Samples.operation(OperationState.RUNNING, "waits for the lock");
+        return Samples.operation(OperationState.RUNNING, "waiting for the lock");
     }
 
     @Override
     public List<OperationView> operations() {
-        return List.of(Samples.operation(OperationState.RUNNING, "waits for the lock"));
+        return List.of(Samples.operation(OperationState.RUNNING, "waiting for the lock"));
     }
 
     @Override
@@ -191,9 +185,9 @@ public final class FakeAgentApi
 
     private static OperationView findOperation(String id, OperationState state) throws ApiException {
         if (!id.equals(Samples.OPERATION_ID)) {
-            throw ProblemType.NOT_FOUND.toException("No operation has the id " + id + '.');
+            throw ProblemType.NOT_FOUND.toException("Unknown operation " + id + '.');
         }
-        return Samples.operation(state, "as asked");
+        return Samples.operation(state, "test message");
     }
 
     @Override

@@ -23,7 +23,7 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
-/** Sends the examples in the description to the server, and compares the answers with the description. */
+/** Sends the examples from the OpenAPI specification to the server and validates the responses. */
 class OpenApiExamplesTest {
 
     private UnixListenerFixture server;
@@ -33,7 +33,7 @@ class OpenApiExamplesTest {
     void open() throws Exception {
         server = UnixListenerFixture.withDefaults();
         server.api.onQuery = OpenApiExamplesTest::writeData;
-        publisherThread = new Thread(this::publishEvents, "teller");
+        publisherThread = new Thread(this::publishEvents, "event-publisher");
         publisherThread.setDaemon(true);
         publisherThread.start();
     }
@@ -57,7 +57,7 @@ class OpenApiExamplesTest {
         }
     }
 
-    /** Sends every follower one event, and then ends the stream. */
+    /** Sends one event to each subscriber and completes its stream. */
     private void publishEvents() {
         try {
             while (true) {
@@ -95,7 +95,7 @@ class OpenApiExamplesTest {
         for (String route : spec.operations().keySet()) {
             for (OpenApiSpec.Example example : spec.examples(route)) {
                 Curl.Result response = send(example);
-                assertTrue(spec.isSuccess(route, response), () -> example + " is answered " + response);
+                assertTrue(spec.isSuccess(route, response), () -> example + " returned " + response);
                 spec.assertMatches(route, response);
                 sent++;
             }

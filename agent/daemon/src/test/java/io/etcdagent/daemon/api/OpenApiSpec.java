@@ -21,21 +21,21 @@ import java.util.stream.Stream;
 import org.snakeyaml.engine.v2.api.Load;
 import org.snakeyaml.engine.v2.api.LoadSettings;
 
-/** The description of the API for tests: which requests there are, and what their answers must look like. */
+/** Reads the OpenAPI specification to provide example requests and to validate responses. */
 public final class OpenApiSpec {
 
     private final Node document = Node.loadSpec();
 
     /**
-     * A request that the description gives as an example.
+     * An example request from the specification.
      *
-     * @param target path and query
-     * @param headers NAME: VALUE
-     * @param body JSON; empty for none
+     * @param target the path and query
+     * @param headers the headers as {@code NAME: VALUE}
+     * @param body the JSON body, or an empty string
      */
     public record Example(String method, String target, List<String> headers, String body) {}
 
-    /** Every route, by method and path. */
+    /** Returns all operations, keyed by method and path. */
     Map<String, Node> operations() {
         Map<String, Node> operations = new LinkedHashMap<>();
         document.get("paths")
@@ -51,12 +51,12 @@ public final class OpenApiSpec {
         return Objects.requireNonNull(operations().get(route), route);
     }
 
-    /** Every example of every route. */
+    /** Returns the examples of all routes. */
     public Stream<Example> examples() {
         return operations().keySet().stream().flatMap(route -> examples(route).stream());
     }
 
-    /** Every example of a route: each body, and each parameter by itself. */
+    /** Returns one request for each example body and each optional parameter of a route. */
     List<Example> examples(String route) {
         String method = route.split(" ", 2)[0];
         String path = route.split(" ", 2)[1];
@@ -93,7 +93,7 @@ public final class OpenApiSpec {
         return examples;
     }
 
-    /** The example bodies of a route; a single empty one if it takes none. */
+    /** Returns the example bodies of an operation, or a single empty string if it takes no body. */
     private static List<String> bodies(Node operation) {
         if (!operation.has("requestBody")) {
             return List.of("");
@@ -127,8 +127,8 @@ public final class OpenApiSpec {
     }
 
     /**
-     * Fails unless the description allows this answer for the route: its status, its media type and its messages.
-     * {@link OpenApiTest} compares the schemas of the messages with their records.
+     * Asserts that the status, media type and body of a response match the specification. The body is parsed into the
+     * protocol record, which {@link OpenApiTest} compares with the schema.
      */
     void assertMatches(String route, Curl.Result answer) {
         Node responses = operation(route).get("responses");
@@ -138,13 +138,13 @@ public final class OpenApiSpec {
         String type = answer.header("content-type").split(";", 2)[0];
         assertTrue(
                 response.get("content").has(type),
-                () -> route + " answered " + status + " with " + type + ", which is not described: " + answer.body());
+                () -> route + " returned " + status + " with undocumented type " + type + ": " + answer.body());
         if (response.has("headers")) {
             response.get("headers")
                     .keys()
                     .forEach(name -> assertFalse(
                             answer.header(name.toLowerCase(Locale.ROOT)).isEmpty(),
-                            () -> route + " answered without " + name));
+                            () -> route + " response lacks header " + name));
         }
         if (type.endsWith("json")) {
             String schema =
@@ -162,16 +162,16 @@ public final class OpenApiSpec {
                     json.getBytes(StandardCharsets.UTF_8),
                     Class.forName("io.etcdagent.protocol." + schemaName).asSubclass(Record.class));
         } catch (MalformedMessageException | ClassNotFoundException e) {
-            throw new AssertionError(route + " answered what is no " + schemaName + ": " + json, e);
+            throw new AssertionError(route + " returned an invalid " + schemaName + ": " + json, e);
         }
     }
 
-    /** Whether the description lists this status for the route, and not as an error. */
+    /** Returns whether the status is listed explicitly for the route, rather than covered by the default error. */
     boolean isSuccess(String route, Curl.Result response) {
         return operation(route).get("responses").has(Integer.toString(response.status()));
     }
 
-    /** A place in the document. */
+    /** A YAML node, with its path for error messages. */
     record Node(Object value, String path) {
 
         static Node loadSpec() {
@@ -179,7 +179,7 @@ public final class OpenApiSpec {
             return new Node(document, "etcd-agent.yaml");
         }
 
-        /** This node, or the one that it refers to. */
+        /** Follows the node's {@code $ref}, if it has one. */
         Node resolve(Node document) {
             return has("$ref")
                     ? Stream.of(get("$ref").text().substring(2).split("/", -1))

@@ -28,7 +28,7 @@ import javax.tools.ToolProvider;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.Test;
 
-/** Compares the description of the API with the route table and the records. */
+/** Compares the OpenAPI specification with the route table and the protocol records. */
 class OpenApiTest {
 
     private static final String REQUEST_SUFFIX = "Request";
@@ -133,7 +133,7 @@ class OpenApiTest {
         return document.get("components").get("schemas");
     }
 
-    /** Every record and every enum of the protocol's package, wherever the class path has them. */
+    /** Returns all records and enums in the protocol package. */
     private static Stream<Class<?>> messages() {
         try (JavaFileManager files =
                 ToolProvider.getSystemJavaCompiler().getStandardFileManager(null, null, StandardCharsets.UTF_8)) {

@@ -26,13 +26,14 @@ import io.etcdagent.protocol.json.Messages;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.Arrays;
 import java.util.List;
 import java.util.Optional;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
-/** Tests the routes as an operator with curl uses them. */
+/** Tests the routes with curl as the client. */
 class RoutesByCurlTest {
 
     private static final String HOST = "http://localhost";
@@ -95,7 +96,7 @@ class RoutesByCurlTest {
         assertEquals(200, server.curl(HOST + "/readyz").status());
     }
 
-    /** With a client that waits until the server asks for the body, as curl does with a long one. */
+    /** Uses "Expect: 100-continue", as curl does for large bodies. */
     @Test
     void startOperation_passesRequestAndCaller() throws Exception {
         String body = "{\"kind\":\"restart\",\"reason\":\"kernel\",\"settleSeconds\":5}";
@@ -240,7 +241,7 @@ class RoutesByCurlTest {
     }
 
     private static String[] append(String[] first, String... second) {
-        String[] result = java.util.Arrays.copyOf(first, first.length + second.length);
+        String[] result = Arrays.copyOf(first, first.length + second.length);
         System.arraycopy(second, 0, result, first.length, second.length);
         return result;
     }

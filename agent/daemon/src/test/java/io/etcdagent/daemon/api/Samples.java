@@ -48,14 +48,14 @@ public final class Samples {
     static final GateView FAILED_GATE =
             new GateView(GateId.NO_ALARM, false, false, "NOSPACE on etcd-2", "etcdctl alarm disarm", false);
     static final LockView LOCK = new LockView(null, List.of(), null);
-    static final AlarmsView ALARMS =
-            new AlarmsView(List.of(new AlarmView("7c37f7dc10558fae", "etcd-1", "NOSPACE", "It is full.", "Clear it.")));
+    static final AlarmsView ALARMS = new AlarmsView(
+            List.of(new AlarmView("7c37f7dc10558fae", "etcd-1", "NOSPACE", "Quota exceeded.", "Clear the alarm.")));
     static final BackupsView BACKUPS = new BackupsView(
             "/var/lib/etcd-agent/backups",
             21_600L,
             new LatestBackup("7c37f7dc10558fae", "etcd-1", "host1", "etcd-20261123T030000Z-r41.db", 60),
             List.of(new BackupView("etcd-20261123T030000Z-r41.db", TIME, 41, 20_512, false)),
-            new BackupTask(TIME, OperationState.RUNNING, "making a backup"),
+            new BackupTask(TIME, OperationState.RUNNING, "creating a backup"),
             null);
     static final AgentsView AGENTS =
             new AgentsView(List.of(new AgentView("7c37f7dc10558fae", "etcd-1", "host1", "0.1.0", TIME)));
@@ -68,11 +68,11 @@ public final class Samples {
             "etcd.service has failed",
             List.of(new FindingView(
                     "wiped",
-                    "The data is gone.",
+                    "The data directory was wiped.",
                     null,
                     List.of("The directory is empty."),
                     List.of("etcd-agentctl recover --dry-run"),
-                    "Do not restart it.",
+                    "Do not restart the member.",
                     RecoveryAdvice.RECOMMENDED)),
             List.of(new RuledOutView("rolled-back", "tocommit", "There is no data.")),
             List.of("panic"),
@@ -107,7 +107,7 @@ public final class Samples {
         return node(verdict, unit, Duration.ofMillis(12), stale);
     }
 
-    /** The health of a node that was checked this long ago. */
+    /** Returns a node health whose latest check has the given age. */
     public static NodeHealth node(Verdict verdict, UnitView unit, Duration age, boolean stale) {
         return new NodeHealth(
                 "7c37f7dc10558fae",
@@ -156,7 +156,7 @@ public final class Samples {
                 null);
     }
 
-    /** The disruption record while the agent of node2 works on its member. */
+    /** Returns a disruption record for member node2. */
     public static Disruption disruption(String operation, OperationKind kind, Phase phase, String since) {
         return new Disruption(operation, kind, "cdf8", "c029", "node2", "host2", phase, "a new disk", "uid 0", since);
     }
@@ -169,7 +169,7 @@ public final class Samples {
         return rollout("r1", state, 0);
     }
 
-    /** A rollout whose members are in these states. */
+    /** Returns a rollout with members in the given states. */
     public static RolloutView rollout(String id, RolloutState state, long revision, RolloutMemberState... members) {
         return new RolloutView(
                 id,
@@ -185,7 +185,7 @@ public final class Samples {
                 0,
                 null,
                 null,
-                state == RolloutState.PAUSED ? new RolloutPause("uid=0 (root) pid=1", "the pager", TIME) : null,
+                state == RolloutState.PAUSED ? new RolloutPause("uid=0 (root) pid=1", "incident", TIME) : null,
                 List.of(),
                 List.of(),
                 Stream.of(members)

@@ -25,7 +25,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.function.Executable;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Reads data as one of the users of an etcd with authentication. */
+/** Tests reads from an etcd that has authentication enabled. */
 class DataReaderByUserIT {
 
     @TempDir
@@ -54,7 +54,6 @@ class DataReaderByUserIT {
         cluster.close();
     }
 
-    /** A read as some user. */
     private interface ReaderAction {
         void run(DataReader reader) throws Exception;
     }

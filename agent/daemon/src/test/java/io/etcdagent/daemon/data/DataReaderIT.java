@@ -46,7 +46,7 @@ import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
 
-/** Reads data from a real etcd. */
+/** Tests reads from a real etcd. */
 class DataReaderIT {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(20);
@@ -115,7 +115,7 @@ class DataReaderIT {
         List<KeyView> expected = keys(reader(pageSize(100_000)), prefixQuery("/any/"));
         assertTrue(expected.size() > 500, expected.size() + " keys");
         for (int size : new int[] {1, 2, 3, 7, 50, 699, 700}) {
-            assertEquals(expected, keys(reader(pageSize(size)), prefixQuery("/any/")), size + " keys a page");
+            assertEquals(expected, keys(reader(pageSize(size)), prefixQuery("/any/")), size + " keys per page");
         }
         assertEquals(expected, keys(reader(PageSizes.DEFAULT), prefixQuery("/any/")));
     }
@@ -238,7 +238,7 @@ class DataReaderIT {
         assertEquals(EtcdException.Kind.COMPACTED, failure.kind());
         List<InspectLine> lines = output.lines();
         assertNotNull(lines.get(0).header());
-        assertTrue(lines.stream().allMatch(line -> line.trailer() == null), "an end was written");
+        assertTrue(lines.stream().allMatch(line -> line.trailer() == null), "unexpected trailer");
     }
 
     @Test
@@ -250,17 +250,16 @@ class DataReaderIT {
             FutureTask<Boolean> read = task(() -> reader(PageSizes.DEFAULT).keys(prefixQuery("/left/"), output));
             Thread reader = new Thread(read);
             reader.start();
-            Await.until("it waits for etcd", TIMEOUT, () -> reader.getState() == Thread.State.WAITING);
+            Await.until("the reader is blocked on etcd", TIMEOUT, () -> reader.getState() == Thread.State.WAITING);
             output.disconnect();
             ExecutionException failure = assertThrows(ExecutionException.class, () -> read.get(60, TimeUnit.SECONDS));
             EtcdException cause = assertInstanceOf(EtcdException.class, failure.getCause());
-            assertEquals(EtcdException.Kind.UNREACHABLE, cause.kind(), "it has waited until its deadline");
+            assertEquals(EtcdException.Kind.UNREACHABLE, cause.kind(), "the call timed out instead of being canceled");
         } finally {
             member().resume();
         }
     }
 
-    /** A read on another thread. */
     private interface ReadAction {
         void run() throws EtcdException, ClientDisconnectedException, TooManyReadsException;
     }
@@ -333,13 +332,13 @@ class DataReaderIT {
         FutureTask<Boolean> watch =
                 task(() -> reader(PageSizes.DEFAULT).watch(new WatchQuery("/w/".getBytes(UTF_8), 0, 3), output));
         new Thread(watch).start();
-        Await.until("the watch has begun", TIMEOUT, () -> output.lines().size() == 1);
+        Await.until("the watch is established", TIMEOUT, () -> output.lines().size() == 1);
         long put = writer.put("/w/a", "value").flush();
         long unrelated = writer.put("/elsewhere", "value").flush();
         long deleted = writer.delete("/w/a".getBytes(UTF_8));
         assertTrue(put < unrelated && unrelated < deleted);
         List<InspectLine> lines =
-                Await.until("both are told", TIMEOUT, output::lines, received -> received.size() == 3);
+                Await.until("both events are written", TIMEOUT, output::lines, received -> received.size() == 3);
         var first = Objects.requireNonNull(lines.get(1).event());
         var second = Objects.requireNonNull(lines.get(2).event());
         String key = Base64.getEncoder().encodeToString("/w/a".getBytes(UTF_8));
@@ -353,13 +352,13 @@ class DataReaderIT {
         output.disconnect();
         assertThrows(ExecutionException.class, () -> watch.get(60, TimeUnit.SECONDS));
         Await.until(
-                "etcd has no watch any more",
+                "etcd has released the watch",
                 TIMEOUT,
                 () -> member().metric("etcd_debugging_mvcc_watcher_total", ""),
                 watchers -> watchers == 0);
     }
 
-    /** Each answer needs memory while it is written, so their number is limited. */
+    /** Each read holds memory while it runs, so concurrency is limited. */
     @Test
     void keys_tooManyConcurrentReads_isRejected() throws Exception {
         writer.put("/few", "x").flush();

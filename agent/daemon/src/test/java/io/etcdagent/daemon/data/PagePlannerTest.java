@@ -16,13 +16,12 @@ import java.util.Random;
 import java.util.TreeSet;
 import org.junit.jupiter.api.Test;
 
-/** Runs the planner against a store in memory, which answers like etcd. */
+/** Runs the planner against an in-memory store that mimics etcd's range responses. */
 class PagePlannerTest {
 
     private static final byte[] EMPTY = {};
     private static final int BYTES_PER_KEY = 100;
 
-    /** The result of a scan. */
     private record ScanResult(List<byte[]> keys, int pages, long keysCounted) {}
 
     private static ScanResult scan(NavigableSet<byte[]> store, byte[] prefix, PageSizes sizes) {
@@ -36,7 +35,7 @@ class PagePlannerTest {
             keys.addAll(page);
             pages++;
             keysCounted += block.size();
-            assertTrue(pages < 100_000, "it does not come to an end");
+            assertTrue(pages < 100_000, "the scan does not terminate");
             byte[] first = page.isEmpty() ? EMPTY : page.get(0);
             byte[] last = page.isEmpty() ? EMPTY : page.get(page.size() - 1);
             planner.recordPage(
@@ -82,10 +81,7 @@ class PagePlannerTest {
         }
     }
 
-    /**
-     * Keys of a few different bytes, including the smallest and the largest, have long common prefixes and unusual
-     * ends.
-     */
+    /** Uses a small alphabet that includes 0x00 and 0xff, to produce long common prefixes and edge cases. */
     private static NavigableSet<byte[]> randomKeys(Random random, int count) {
         byte[] alphabet = {0, 1, 'a', 'b', '/', (byte) 0xfe, (byte) 0xff};
         NavigableSet<byte[]> keys = new TreeSet<>(Arrays::compareUnsigned);
@@ -113,8 +109,8 @@ class PagePlannerTest {
     }
 
     /**
-     * etcd walks over all keys up to the requested end. If each page requested everything up to the end of the range,
-     * the time would grow with the square of the number of keys.
+     * etcd counts all keys up to the range end, so requesting the entire remaining range for every page would take
+     * quadratic time.
      */
     @Test
     void scan_largeRange_keepsEtcdCountingLinear() {
@@ -130,7 +126,7 @@ class PagePlannerTest {
             assertScannedKeys(store, result);
             assertTrue(
                     result.keysCounted() < 12L * store.size(),
-                    keyFormat + " was counted " + result.keysCounted() + " times");
+                    keyFormat + " made etcd count " + result.keysCounted() + " keys");
             assertTrue(result.pages() < 300, keyFormat + " took " + result.pages() + " pages");
         }
     }

@@ -9,10 +9,9 @@ import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
 import java.util.List;
 
-/** Collects an answer. A test can run a step before each write, which may also refuse the write. */
+/** Records the output in memory. A listener runs before each write and may fail it. */
 final class RecordingOutput implements Output {
 
-    /** Runs before each write. */
     interface WriteListener {
         void beforeWrite(int writeIndex) throws ClientDisconnectedException;
     }
@@ -44,7 +43,7 @@ final class RecordingOutput implements Output {
         whenGone = callback;
     }
 
-    /** Does what happens when the client leaves. */
+    /** Simulates a client disconnect. */
     void disconnect() {
         whenGone.run();
     }
@@ -67,7 +66,7 @@ final class RecordingOutput implements Output {
         return lines;
     }
 
-    /** The keys of an answer, which must be complete. */
+    /** Returns the keys, and asserts that the response is complete. */
     List<KeyView> keys() {
         List<InspectLine> lines = lines();
         List<KeyView> keys = new ArrayList<>();
@@ -80,7 +79,7 @@ final class RecordingOutput implements Output {
         if (lines.get(0).header() == null
                 || last.trailer() == null
                 || last.trailer().count() != keys.size()) {
-            throw new AssertionError("the answer is not whole: it ends with " + last);
+            throw new AssertionError("incomplete response, last line: " + last);
         }
         return keys;
     }

@@ -41,7 +41,7 @@ class SnapshotFileIT {
     private static final Duration TIMEOUT = Duration.ofSeconds(30);
     private static final Duration IDLE_TIMEOUT = Duration.ofSeconds(10);
 
-    /** Enough data to need many parts, and to exceed gRPC's flow control window many times. */
+    /** Enough data for many chunks, and for many times gRPC's flow control window. */
     private static final int VALUES = 60;
 
     private static LocalCluster cluster;
@@ -92,7 +92,7 @@ class SnapshotFileIT {
     private void assertRejected(String expectedMessage, UnaryOperator<SnapshotReceiver> tamper) throws IOException {
         SnapshotException failure =
                 assertThrows(SnapshotException.class, () -> take(TamperedConnection.of(connection(), tamper)));
-        assertEquals(List.of(), fileNames(), "a failed snapshot leaves nothing");
+        assertEquals(List.of(), fileNames(), "a failed snapshot must leave no files");
         assertTrue(failure.getMessage().contains(expectedMessage), failure.getMessage());
     }
 
@@ -135,17 +135,17 @@ class SnapshotFileIT {
 
     @Test
     void take_missingOrExtraBytes_isRejected() throws IOException {
-        assertRejected("is not valid and was deleted: it has ", receiver -> (bytes, remaining) -> {
+        assertRejected("is invalid and was deleted: received ", receiver -> (bytes, remaining) -> {
             if (remaining > 0) {
                 receiver.accept(bytes, remaining);
             }
         });
-        assertRejected("plus the 32 of their SHA-256", receiver -> (bytes, remaining) -> {
+        assertRejected("plus a 32-byte checksum", receiver -> (bytes, remaining) -> {
             if (bytes.remaining() != 32) {
                 receiver.accept(bytes, remaining);
             }
         });
-        assertRejected("it has ", receiver -> (bytes, remaining) -> {
+        assertRejected(" bytes, expected ", receiver -> (bytes, remaining) -> {
             int length = bytes.remaining();
             receiver.accept(bytes, remaining);
             if (length == 32) {
@@ -153,12 +153,12 @@ class SnapshotFileIT {
             }
         });
         int[] chunks = {0};
-        assertRejected("bytes are still to come, after", receiver -> (bytes, remaining) -> {
+        assertRejected("bytes remaining after", receiver -> (bytes, remaining) -> {
             if (++chunks[0] != 3) {
                 receiver.accept(bytes, remaining);
             }
         });
-        assertEquals(4, chunks[0], "it is refused when the third part is missed");
+        assertEquals(4, chunks[0], "must fail on the chunk after the dropped one");
     }
 
     @Test
@@ -180,16 +180,14 @@ class SnapshotFileIT {
         });
     }
 
-    /** The second file looks like a backend file that had lost its end before etcd read it. */
+    /** The second case simulates a database file that was truncated before etcd read it. */
     @Test
     void take_invalidDatabaseWithValidDigest_isRejected() throws Exception {
         assertRejected("no meta page is valid", withValidDigest(Optional.of(new byte[8192])));
-        assertRejected("its meta page lists ", withValidDigest(Optional.empty()));
+        assertRejected("the meta page lists ", withValidDigest(Optional.empty()));
     }
 
-    /**
-     * Sends these bytes, or else the first part of what etcd sends, followed by the correct digest and nothing more.
-     */
+    /** Sends only the given content, or else etcd's first chunk, followed by the matching digest. */
     private static UnaryOperator<SnapshotReceiver> withValidDigest(Optional<byte[]> content) throws Exception {
         MessageDigest digest = MessageDigest.getInstance("SHA-256");
         boolean[] sent = {false};
@@ -206,18 +204,18 @@ class SnapshotFileIT {
 
     @Test
     void take_fileExists_doesNotOverwrite() throws IOException {
-        Files.writeString(file(), "mine");
+        Files.writeString(file(), "existing");
         SnapshotException failure = assertThrows(SnapshotException.class, () -> take(connection()));
         assertTrue(failure.getMessage().contains("already exists"), failure.getMessage());
-        assertEquals("mine", Files.readString(file()));
+        assertEquals("existing", Files.readString(file()));
     }
 
     @Test
     void take_stalePartFile_isReplacedWithoutFollowingLink() throws Exception {
-        Path linkTarget = Files.writeString(directory.resolve("elsewhere"), "not ours");
+        Path linkTarget = Files.writeString(directory.resolve("elsewhere"), "unrelated");
         Files.createSymbolicLink(directory.resolve("etcd.db.part"), linkTarget);
         take(connection());
-        assertEquals("not ours", Files.readString(linkTarget));
+        assertEquals("unrelated", Files.readString(linkTarget));
         assertFalse(Files.exists(directory.resolve("etcd.db.part")));
     }
 
@@ -239,7 +237,7 @@ class SnapshotFileIT {
         }
     }
 
-    /** The agent's heap is smaller than many backend files. */
+    /** Database files are often larger than the agent's heap. */
     @Test
     void take_slowReceiver_appliesBackpressure() throws Exception {
         CountDownLatch started = new CountDownLatch(1);
@@ -259,7 +257,7 @@ class SnapshotFileIT {
         assertTrue(started.await(TIMEOUT.toSeconds(), TimeUnit.SECONDS));
         double[] last = {-1};
         double sentBytes = Await.until(
-                "the member sends no more",
+                "the member stops sending",
                 TIMEOUT,
                 () -> {
                     double value = member.metric(sentBytesMetric, "") - before;
@@ -270,7 +268,7 @@ class SnapshotFileIT {
                 },
                 value -> value > 0);
         assertTrue(
-                sentBytes < 6_000_000, "the member has sent " + sentBytes + " bytes to a receiver that took one part");
+                sentBytes < 6_000_000, "the member has sent " + sentBytes + " bytes to a receiver that read one chunk");
         release.countDown();
         assertEquals(file(), task.get(TIMEOUT.toSeconds(), TimeUnit.SECONDS).path());
     }
@@ -279,7 +277,7 @@ class SnapshotFileIT {
     void snapshot_receiverFails_cancelsCallOnMember() throws Exception {
         String call = "grpc_method=\"Snapshot\"";
         Await.until(
-                "the calls before it have ended at the member",
+                "previous snapshot calls have finished on the member",
                 TIMEOUT,
                 () -> member.metric("grpc_server_started_total", call)
                         == member.metric("grpc_server_handled_total", call));
@@ -296,7 +294,7 @@ class SnapshotFileIT {
                                 IDLE_TIMEOUT));
         assertEquals(diskFull, thrown);
         Await.until(
-                "the call has ended at the member",
+                "the call has finished on the member",
                 TIMEOUT,
                 () -> member.metric("grpc_server_handled_total", call),
                 (Double value) -> value == before + 1);

@@ -6,7 +6,7 @@ import java.lang.reflect.InvocationTargetException;
 import java.lang.reflect.Proxy;
 import java.util.function.UnaryOperator;
 
-/** A connection to a real member that lets a test change the snapshots on their way. */
+/** Wraps a connection so that a test can modify snapshots in transit. */
 final class TamperedConnection {
 
     private TamperedConnection() {}

@@ -27,17 +27,16 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
 /**
- * Sends arbitrary bytes. Every request that can be parsed in them must get one answer, and never the one for an
- * internal error. Everything from the bytes to the answer is the server's own code. Only what the routes call is
- * scripted, because nothing real could be called ten thousand times.
+ * Fuzzes the HTTP server. Every parseable request must get exactly one response, and never an internal error. The whole
+ * stack is production code except for the API behind the routes, which is faked for speed.
  */
 @Timeout(600)
 final class AnyBytesTest {
 
-    /** Matches the whole line, to distinguish it from a status line that a client sent and an answer quotes. */
+    /** Matches a complete status line, so that one quoted in an error message is not counted. */
     private static final Pattern STATUS = Pattern.compile("HTTP/1\\.1 ([0-9]{3}) [^\r\n]*\r\n");
 
-    /** Sent by Netty before or instead of the answer to a request with the header Expect. */
+    /** Sent by Netty in response to an Expect header. */
     private static final Set<String> INTERIM = Set.of("100", "417");
 
     private static final int MAX_MUTATIONS_PER_INPUT = 3;
@@ -75,32 +74,29 @@ final class AnyBytesTest {
         for (int i = 0; i < mutations; i++) {
             parsed += serve(mutate(seeds.get(i % seeds.size()), random));
         }
-        // Otherwise only the parser would be tested.
-        assertTrue(parsed > mutations / 4, "only " + parsed + " could be read");
+        // Ensure that enough inputs get past the HTTP parser.
+        assertTrue(parsed > mutations / 4, "only " + parsed + " requests were parsed");
     }
 
     /**
-     * Sends the inputs that are kept among the resources. To look for others for five minutes, guided by how much of
-     * the code they reach:
-     *
+     * Replays the inputs saved in the test resources. To run coverage-guided fuzzing for five minutes:
      * <pre>
      * JAZZER_FUZZ=1 mvn verify -pl agent/daemon -am -DexcludedGroups=none -Dsurefire.failIfNoSpecifiedTests=false \
-     *     -Dtest=AnyBytesTest#anyBytesMeetNoDefect
+     * -Dtest=HttpServerFuzzTest#arbitraryBytes_causeNoInternalError
      * </pre>
      *
-     * <p>One that fails is then kept with them. Either way all classes of the process are instrumented, which takes
-     * long.
+     * <p>Failing inputs are added to the resources. Both modes are slow, because they instrument all classes.
      */
     @FuzzTest
     @Tag("long")
     void arbitraryBytes_causeNoInternalError(byte[] input) {
-        // One instance may get all inputs, and the scripted agent remembers every request.
+        // Use a new instance for each input, because the fake API records every request.
         AnyBytesTest fresh = new AnyBytesTest();
         fresh.serve(input);
         assertEquals(1, fresh.serve(request("GET", "/livez", List.of(), "").getBytes(StandardCharsets.UTF_8)));
     }
 
-    /** All examples in the description of the API, and requests that no sane client would send. */
+    /** Returns the examples from the OpenAPI specification and a few unusual requests. */
     private static Stream<byte[]> seeds() {
         Stream<String> unusual = Stream.of(
                 "GET /v1/operations/%2e%2e/%2f/events HTTP/1.1\r\nHost: a\r\nAccept: a/*;q=0.1, */*\r\n\r\n",
@@ -142,9 +138,9 @@ final class AnyBytesTest {
     }
 
     /**
-     * Serves these bytes, without a real connection and on the thread of the test.
+     * Feeds the input to the server through an embedded channel.
      *
-     * @return the number of requests that could be parsed and were answered
+     * @return the number of requests that were parsed and handled
      */
     private int serve(byte[] input) {
         EmbeddedChannel channel = new EmbeddedChannel();
@@ -162,7 +158,7 @@ final class AnyBytesTest {
                                     ctx.fireChannelRead(message);
                                 }
                             });
-            // Line by line, because a client that sends too many requests at once is disconnected without an answer.
+            // Send line by line to stay within the pipelining limit.
             for (String line : text(input).split("(?<=\n)", -1)) {
                 if (channel.isOpen()) {
                     channel.writeInbound(Unpooled.copiedBuffer(line, StandardCharsets.ISO_8859_1));
@@ -178,8 +174,8 @@ final class AnyBytesTest {
                     .map(status -> status.group(1))
                     .filter(status -> !INTERIM.contains(status))
                     .toList();
-            assertEquals(requests.size(), statuses.size(), () -> text(input) + "\n is answered by " + received);
-            assertFalse(statuses.contains("500"), () -> text(input) + "\n is answered by " + received);
+            assertEquals(requests.size(), statuses.size(), () -> text(input) + "\nresponse: " + received);
+            assertFalse(statuses.contains("500"), () -> text(input) + "\nresponse: " + received);
             return (int)
                     requests.stream().filter(FullHttpRequest.class::isInstance).count();
         } finally {

@@ -13,7 +13,7 @@ import java.util.concurrent.atomic.AtomicLong;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 
-/** Tests the audit lines as the logging back end receives them. */
+/** Tests the audit lines that reach the logging backend. */
 class AuditTest {
 
     private static final String OPERATIONS = "http://localhost/v1/operations";
@@ -89,7 +89,7 @@ class AuditTest {
 
         assertEquals(62, log.lines().size(), log.lines()::toString);
         assertEquals(
-                "uid=7 role=observe -> more of this is not logged for up to a minute",
+                "uid=7 role=observe -> further messages suppressed for up to 1 minute",
                 log.lines().get(60));
         assertLastLineContains("uid=8 pid=1 role=observe GET /v1/keys?prefix=x  -> 403");
 
@@ -124,11 +124,11 @@ class AuditTest {
         }
         assertEquals(61, log.lines().size());
         assertEquals(
-                "uid=0 pid=0 role=operate sent an unreadable request -> 413 no",
+                "uid=0 pid=0 role=operate sent a malformed request -> 413 no",
                 log.lines().get(0));
     }
 
-    /** A router whose clock is set by the test. */
+    /** Returns a router that uses the test clock. */
     private Router router() {
         return new Router(new FakeAgentApi().routes(), "try sudo", new AuditLog(nanos::get));
     }

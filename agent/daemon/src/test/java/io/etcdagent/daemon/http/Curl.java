@@ -10,15 +10,15 @@ import java.util.Map;
 import java.util.TreeMap;
 import java.util.concurrent.TimeUnit;
 
-/** The curl that operators use, as a process. */
+/** Runs curl as a subprocess. */
 public final class Curl {
 
     private static final String MAX_SECONDS = "60";
 
-    /** What curl printed with {@code -i}. */
+    /** A response parsed from the output of {@code curl -i}. */
     public record Result(int status, Map<String, String> headers, String body) {
 
-        /** The value of a header, by its name in lower case; empty if it is absent. */
+        /** Returns the header with the given lowercase name, or an empty string if it is absent. */
         public String header(String name) {
             return headers.getOrDefault(name, "");
         }

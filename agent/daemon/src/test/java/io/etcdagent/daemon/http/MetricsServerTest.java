@@ -22,7 +22,7 @@ import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 
-/** Tests the port for metrics without TLS, as any user of the host can use it. */
+/** Tests the unauthenticated loopback port for metrics. */
 class MetricsServerTest {
 
     private static final int TIMEOUT_MILLIS = 60_000;
@@ -73,7 +73,7 @@ class MetricsServerTest {
         assertEquals(Optional.empty(), open(server.address().getPort()));
     }
 
-    /** The rejected names are those that a browser sends if DNS gives the host of a web page a loopback address. */
+    /** The rejected names include those that a browser sends in a DNS rebinding attack. */
     @Test
     void metrics_nonLocalHostHeader_isRejected() throws IOException {
         for (String host : List.of(

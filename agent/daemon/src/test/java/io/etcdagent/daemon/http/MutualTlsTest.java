@@ -17,7 +17,7 @@ import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** Tests which clients are admitted, and what they may do. */
+/** Tests client authentication and authorization on the TLS listener. */
 class MutualTlsTest {
 
     private static final List<String> NAMES = List.of("DNS:operator.example");
@@ -49,7 +49,7 @@ class MutualTlsTest {
         assertTrue(response.startsWith("HTTP/1.1 200 "), response);
 
         assertRefused("none", TlsClient.context(Optional.empty(), trustedCa.ca()), protocol);
-        assertRefused("of another authority", server.sslContext(untrustedCa.issue("operator", NAMES)), protocol);
+        assertRefused("untrusted CA", server.sslContext(untrustedCa.issue("operator", NAMES)), protocol);
         assertRefused("expired", server.sslContext(trustedCa.issueExpired("expired", NAMES)), protocol);
         assertRefused("not yet valid", server.sslContext(trustedCa.issueNotYetValid("early", NAMES)), protocol);
         assertRefused("for servers only", server.sslContext(trustedCa.issueForServers("for-servers", NAMES)), protocol);
@@ -70,7 +70,7 @@ class MutualTlsTest {
                 .readUntil("}");
 
         assertTrue(response.startsWith("HTTP/1.1 403 "), response);
-        assertTrue(response.contains("have none. ETCD_AGENT_REMOTE_OBSERVE"), response);
+        assertTrue(response.contains("has the role none. Roles are assigned by ETCD_AGENT_REMOTE_OBSERVE"), response);
         assertEquals(1, audit.lines().size(), audit.lines()::toString);
         String line = audit.lines().get(0);
         assertTrue(line.startsWith("certificate \"x\\\" (cn:operator) from "), line);

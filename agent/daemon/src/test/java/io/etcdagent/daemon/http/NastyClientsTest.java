@@ -24,7 +24,7 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
-/** Tests misbehaving clients. */
+/** Tests how the server handles malformed requests and slow or greedy clients. */
 class NastyClientsTest {
 
     private static final String REQUEST_LINE = "GET /livez HTTP/1.1\r\n";
@@ -74,18 +74,18 @@ class NastyClientsTest {
                 "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n");
     }
 
-    /** Sends each text, followed by a valid request, which must not be answered. */
+    /** Sends each input followed by a valid request, and expects a single 400 response. */
     private void assertRejected(String... inputs) throws Exception {
         for (String input : inputs) {
             String received =
                     server.connect().send(input + RawClient.get("/livez")).readToEnd();
-            assertEquals(1, countResponses(received), () -> input + " was answered: " + received);
-            assertTrue(received.startsWith("HTTP/1.1 400 "), () -> input + " was answered: " + received);
+            assertEquals(1, countResponses(received), () -> input + " got response: " + received);
+            assertTrue(received.startsWith("HTTP/1.1 400 "), () -> input + " got response: " + received);
             assertTrue(received.contains("application/problem+json"), received);
         }
     }
 
-    /** All clients wait at the same time, because each of them takes as long. */
+    /** Runs all clients concurrently, so that the test waits for the timeout only once. */
     @Test
     void slowClients_areDisconnected() throws Exception {
         reopen(UnixListenerFixture.shortTimeouts());
@@ -109,15 +109,15 @@ class NastyClientsTest {
         RawClient incomplete = server.connect().send("GET /livez HTTP/1.1\r\nHost: loc");
         RawClient slowSender = server.connect().send("GET /livez HTTP/1.1\r\nX: ");
 
-        // Check this one first, while the others wait. It sends a byte every few milliseconds until it is disconnected.
-        assertTrue(slowSender.isDisconnectedWhileNotReading(), "a request that is dripped is still waited for");
+        // Check this client first: it sends a byte every few milliseconds until it is disconnected.
+        assertTrue(slowSender.isDisconnectedWhileNotReading(), "slow sender was not disconnected");
         assertEquals("", silent.readToEnd());
         assertEquals("", incomplete.readToEnd());
         String response = keepAlive.readToEnd();
         assertTrue(response.startsWith("HTTP/1.1 200 ") && response.endsWith("ok\n"), response);
         String reason = disconnectReason.get(60, TimeUnit.SECONDS);
-        assertTrue(reason.contains("has read nothing for too long"), reason);
-        assertTrue(written.get() < 2 << 20, written + " bytes were taken for nobody");
+        assertTrue(reason.contains("stopped reading"), reason);
+        assertTrue(written.get() < 2 << 20, written + " bytes were buffered for a client that does not read");
         notReading.readToEnd();
     }
 
@@ -177,7 +177,7 @@ class NastyClientsTest {
             clients.get(i).send(RawClient.get("/livez")).readUntil("ok\n");
         }
         clients.get(0).send(RawClient.get("/v1/lock")).readUntil("queue");
-        // An incomplete request does not keep its connection either, however slowly the rest of it comes.
+        // An incomplete request counts as idle.
         clients.get(1).send("GET /livez HTTP/1.1\r\nX: ");
 
         assertEquals(200, server.curl("http://localhost/livez").status());
@@ -217,7 +217,7 @@ class NastyClientsTest {
                 .count();
     }
 
-    /** With many such parts on a few connections, a client could otherwise use up the heap. */
+    /** Otherwise, many small chunks on a few connections could exhaust the heap. */
     @Test
     void bodyAggregator_releasesReceiveBuffer() {
         EmbeddedChannel channel = new EmbeddedChannel(

@@ -12,7 +12,7 @@ import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.time.Duration;
 
-/** A client that sends exactly the bytes that a test wants. Every wait has a deadline. */
+/** A Unix socket client that sends raw bytes. All blocking calls have a timeout. */
 public final class RawClient implements Closeable {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(60);
@@ -44,13 +44,13 @@ public final class RawClient implements Closeable {
         while (buffer.hasRemaining()) {
             channel.write(buffer);
             if (System.nanoTime() - deadline > 0) {
-                throw new IOException("the server does not read");
+                throw new IOException("write timed out");
             }
         }
         return this;
     }
 
-    /** The number of bytes that could be sent before nobody read more for half a second, or the maximum was reached. */
+    /** Sends until a write blocks for half a second or {@code maxBytes} is reached, and returns the bytes sent. */
     public long sendUntilBlocked(String chunk, long maxBytes) throws IOException {
         byte[] bytes = chunk.getBytes(StandardCharsets.ISO_8859_1);
         long sent = 0;
@@ -64,10 +64,7 @@ public final class RawClient implements Closeable {
         return sent;
     }
 
-    /**
-     * Whether the server closes the connection although this client reads nothing. A closed connection accepts no more
-     * bytes.
-     */
+    /** Returns whether the server closes the connection. Detects this by a failing write, without reading. */
     public boolean isDisconnectedWhileNotReading() throws IOException {
         long deadline = System.nanoTime() + TIMEOUT.toNanos();
         try (Selector sleeper = Selector.open()) {
@@ -81,17 +78,17 @@ public final class RawClient implements Closeable {
         }
     }
 
-    /** Reads until this text has come, and returns everything that was received. */
+    /** Reads until the text arrives, and returns everything received so far. */
     public String readUntil(String text) throws IOException {
         while (received.indexOf(text) < 0) {
             if (!readSome()) {
-                throw new IOException("closed before \"" + text + "\" came, after: " + received);
+                throw new IOException("connection closed while waiting for \"" + text + "\", received: " + received);
             }
         }
         return received.toString();
     }
 
-    /** Reads until the server has closed the connection, and returns everything that was received. */
+    /** Reads until the server closes the connection, and returns everything received. */
     public String readToEnd() throws IOException {
         boolean open = true;
         while (open) {
@@ -102,7 +99,7 @@ public final class RawClient implements Closeable {
 
     private boolean readSome() throws IOException {
         if (selector.select(TIMEOUT.toMillis()) == 0) {
-            throw new IOException("nothing more came, after: " + received);
+            throw new IOException("read timed out, received: " + received);
         }
         selector.selectedKeys().clear();
         ByteBuffer buffer = ByteBuffer.allocate(64 * 1024);
@@ -111,7 +108,7 @@ public final class RawClient implements Closeable {
                 return false;
             }
         } catch (SocketException e) {
-            // A server that closes the connection with unread bytes resets it, which also means that it is closed.
+            // Closing a connection with unread data causes a reset.
             return false;
         }
         received.append(StandardCharsets.ISO_8859_1.decode(buffer.flip()));

@@ -21,7 +21,7 @@ import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** Tests what is logged about rejected clients, and that they cannot fill the log. */
+/** Tests the logging and rate limiting of rejected connections. */
 class RejectionLogTest {
 
     private static final int SCAN_ATTEMPTS = 6;
@@ -67,14 +67,16 @@ class RejectionLogTest {
     }
 
     private List<String> lines() {
-        return log.lines().stream().filter(line -> line.contains("is rejected")).toList();
+        return log.lines().stream()
+                .filter(line -> line.contains("Rejected connection"))
+                .toList();
     }
 
     private void awaitLines(int count) {
-        Await.until("they are told", TlsListenerFixture.TIMEOUT, () -> lines().size() >= count);
+        Await.until("the rejections are logged", TlsListenerFixture.TIMEOUT, () -> lines().size() >= count);
     }
 
-    /** Sends plain HTTP, from another address than the other clients, and gets no answer. */
+    /** Sends plain HTTP from a different source address, and expects no HTTP response. */
     private void scan() throws IOException {
         try (Socket socket = new Socket()) {
             socket.bind(new InetSocketAddress("127.0.0.2", 0));

@@ -28,7 +28,7 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Tests the limits for clients of the TLS listener, and what happens to clients that exceed them. */
+/** Tests the resource limits of the TLS listener. */
 class RemoteLimitsTest {
 
     private static final String WATCH = TlsClient.get("/v1/watch?prefix=a");
@@ -36,7 +36,7 @@ class RemoteLimitsTest {
     private static final String GATES = TlsClient.get("/v1/gates");
     private static final String LIVEZ = TlsClient.get("/livez");
 
-    /** Far more than a busy machine needs. */
+    /** Never expires, even on a loaded machine. */
     private static final Duration LONG_TIMEOUT = Duration.ofSeconds(60);
 
     @TempDir
@@ -55,7 +55,7 @@ class RemoteLimitsTest {
         return Objects.requireNonNull(fixture);
     }
 
-    /** With three connections, of which one certificate may have two, and with one stream for each certificate. */
+    /** Allows three connections in total, and two connections and one stream per certificate. */
     private void openWithLowLimits() throws IOException {
         open(TlsListenerFixture.limits(UnixListenerFixture.longTimeouts(), LONG_TIMEOUT, 2, 1));
     }
@@ -94,7 +94,7 @@ class RemoteLimitsTest {
         assertTrue(response.contains(expectedMessage), response);
     }
 
-    /** The limit for all clients together works as on the control socket. */
+    /** The total limit is tested on the Unix socket. */
     @Test
     void clientConnectionLimit_evictsIdleButNotBusyConnection() throws Exception {
         openWithLowLimits();
@@ -121,7 +121,9 @@ class RemoteLimitsTest {
         var first = nextSubscription();
 
         TlsClient second = connect(operator);
-        assertBusy("1 streams to certificate", second.send(EVENTS).readUntil("}"));
+        assertBusy(
+                "open streams for certificate \\\"operator\\\" (cn:operator) (limit: 1)",
+                second.send(EVENTS).readUntil("}"));
         connect(client("observer")).send(EVENTS).readUntil("\r\n\r\n");
         nextSubscription();
 
@@ -143,7 +145,7 @@ class RemoteLimitsTest {
         }
 
         TlsClient client = connect(operator);
-        assertBusy("64 streams are running", client.send(EVENTS).readUntil("}"));
+        assertBusy("Too many open streams (limit: 64)", client.send(EVENTS).readUntil("}"));
         client.send(LIVEZ).readUntil("ok\n");
     }
 
@@ -152,7 +154,7 @@ class RemoteLimitsTest {
         open(TlsListener.Limits.defaults());
         CountDownLatch disconnected = new CountDownLatch(1);
         server().api.onQuery = output -> {
-            output.write("begun\n".getBytes(StandardCharsets.US_ASCII), 0, 6);
+            output.write("first\n".getBytes(StandardCharsets.US_ASCII), 0, 6);
             if (server().api.queries.remove() instanceof WatchQuery) {
                 output.onDisconnect(disconnected::countDown);
                 UnixListenerFixture.await(release);
@@ -160,10 +162,10 @@ class RemoteLimitsTest {
         };
         SSLContext operator = client("operator");
         TlsClient first = connect(operator);
-        first.send(WATCH).readUntil("begun");
+        first.send(WATCH).readUntil("first");
 
         assertBusy(
-                "1 endless answers are running",
+                "Too many open watches (limit: 1)",
                 connect(client("inspector")).send(WATCH).readUntil("}"));
         connect(operator).send(TlsClient.get("/v1/keys?prefix=a")).readUntil("0\r\n\r\n");
 
@@ -171,26 +173,27 @@ class RemoteLimitsTest {
         assertTrue(disconnected.await(60, TimeUnit.SECONDS));
         release.countDown();
         Await.until(
-                "its place is free",
+                "the watch slot is released",
                 TlsListenerFixture.TIMEOUT,
                 () -> connect(operator).send(WATCH).readUntil("\r\n\r\n"),
                 response -> response.startsWith("HTTP/1.1 200 "));
     }
 
-    /** The agent can do three such reads at a time. */
+    /** The agent allows three concurrent reads in total. */
     @Test
     void readLimit_reservesOneForLocalClients() throws Exception {
         open(TlsListener.Limits.defaults());
         server().api.onQuery = output -> {
-            output.write("begun\n".getBytes(StandardCharsets.US_ASCII), 0, 6);
+            output.write("first\n".getBytes(StandardCharsets.US_ASCII), 0, 6);
             UnixListenerFixture.await(release);
         };
         String keys = TlsClient.get("/v1/keys?prefix=a");
-        connect(client("operator")).send(keys).readUntil("begun");
-        connect(client("inspector")).send(keys).readUntil("begun");
+        connect(client("operator")).send(keys).readUntil("first");
+        connect(client("inspector")).send(keys).readUntil("first");
 
         assertBusy(
-                "2 answers of this kind", connect(client("operator")).send(keys).readUntil("}"));
+                "Too many concurrent data reads (limit: 2)",
+                connect(client("operator")).send(keys).readUntil("}"));
     }
 
     @Test
@@ -210,9 +213,9 @@ class RemoteLimitsTest {
         open(TlsListenerFixture.limits(UnixListenerFixture.longTimeouts(), Duration.ofMillis(700), 3, 3));
         try (Socket socket = server().connectPlain()) {
             socket.setSoTimeout(50);
-            // The start of a record of 16 KiB, and then a byte now and then.
+            // Send the header of a 16 KiB TLS record, followed by one byte at a time.
             socket.getOutputStream().write(new byte[] {22, 3, 1, 64, 0});
-            Await.until("it is waited for no more", TlsListenerFixture.TIMEOUT, () -> isClosedAfterOneMoreByte(socket));
+            Await.until("the connection is closed", TlsListenerFixture.TIMEOUT, () -> isClosedAfterOneMoreByte(socket));
         }
     }
 
@@ -237,9 +240,9 @@ class RemoteLimitsTest {
             for (int i = 0; i < 10; i++) {
                 silent.add(server().connectPlain());
             }
-            // On a busy machine a proper handshake may take too long, too.
+            // Retry, because a valid handshake may also time out on a loaded machine.
             Await.until(
-                    "there is room for another client",
+                    "another client can connect",
                     TlsListenerFixture.TIMEOUT,
                     () -> server().probe(operator),
                     response -> response.startsWith("HTTP/1.1 200 "));
@@ -250,7 +253,7 @@ class RemoteLimitsTest {
         }
     }
 
-    /** An uncaught exception would end the agent while it is still cleaning up. */
+    /** An uncaught exception would terminate the agent during cleanup. */
     @Test
     void close_requestInFlight_causesNoUncaughtException() throws Exception {
         open(TlsListener.Limits.defaults());

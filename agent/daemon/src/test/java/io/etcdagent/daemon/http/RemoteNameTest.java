@@ -14,7 +14,7 @@ import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Tests which names of a certificate are matched. The tests of the settings cover how the names are written. */
+/** Tests how certificate names are matched. The name syntax is covered by the configuration tests. */
 class RemoteNameTest {
 
     @TempDir
@@ -29,7 +29,7 @@ class RemoteNameTest {
 
     private static X509Certificate certificate(String subject, String... subjectAltNames) throws TlsFilesException {
         return new PemFile(authority
-                        .issueWithSubject(subject, "it", List.of(subjectAltNames))
+                        .issueWithSubject(subject, "client", List.of(subjectAltNames))
                         .certificate())
                 .certificates()
                 .get(0);
@@ -56,7 +56,7 @@ class RemoteNameTest {
                 "ip:10.0.0.9",
                 "ip:fd00:0:0:0:0:0:0:9",
                 "email:ops@example.org")) {
-            assertEquals(true, matches(name, certificate), name);
+            assertTrue(matches(name, certificate), name);
         }
         for (String name : List.of(
                 "cn:the controller",
@@ -66,20 +66,20 @@ class RemoteNameTest {
                 "uri:spiffe://example/ctl/",
                 "ip:10.0.0.90",
                 "email:ops@example.com")) {
-            assertEquals(false, matches(name, certificate), name);
+            assertFalse(matches(name, certificate), name);
         }
     }
 
     @Test
     void grant_wildcardCertificate_doesNotMatch() throws Exception {
-        assertEquals(false, matches("dns:ctl.example.org", certificate("/CN=x", "DNS:*.example.org")));
+        assertFalse(matches("dns:ctl.example.org", certificate("/CN=x", "DNS:*.example.org")));
     }
 
     @Test
     void grant_lookalikeSubject_doesNotMatch() throws Exception {
         for (String subject : List.of(
                 "/CN=operator,CN=x", "/O=a,CN=operator", "/CN=OPERATOR", "/CN=operator ", "/CN=operator/CN=operator")) {
-            assertEquals(false, matches("cn:operator", certificate(subject, "DNS:x")), subject);
+            assertFalse(matches("cn:operator", certificate(subject, "DNS:x")), subject);
         }
     }
 

@@ -27,7 +27,7 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Tests certificates and CAs that are replaced, revoked, broken or late while the listener runs. */
+/** Tests certificates and CAs that change, expire or become invalid while the listener is running. */
 class RemoteRenewalTest {
 
     private static final String EVENTS = TlsClient.get("/v1/operations/5f3a/events");
@@ -71,9 +71,9 @@ class RemoteRenewalTest {
         return log.lines().stream().filter(line -> line.contains(text)).count();
     }
 
-    /** And not because they were idle for a minute. */
+    /** Distinguishes a close due to the certificate from an idle timeout. */
     private void assertClosedForInvalidCertificate(int clients) {
-        assertEquals(clients, countLogLines("is closed, because its certificate is no longer valid"));
+        assertEquals(clients, countLogLines(": certificate is no longer valid"));
     }
 
     @Test
@@ -90,9 +90,9 @@ class RemoteRenewalTest {
 
         assertEquals("", idle.readToEnd());
         streaming.readToEnd();
-        assertTrue(subscription.closed().await(60, TimeUnit.SECONDS), "the stream's source still sends");
+        assertTrue(subscription.closed().await(60, TimeUnit.SECONDS), "the stream was not unsubscribed");
         assertClosedForInvalidCertificate(2);
-        // It cannot resume its session either, which would not need the certificate again.
+        // Session resumption, which skips the certificate check, must fail too.
         assertTrue(server.probe(operator).startsWith("refused: "));
     }
 
@@ -110,7 +110,7 @@ class RemoteRenewalTest {
         SSLContext newCaClient =
                 TlsClient.context(Optional.of(newCa.issue("operator", List.of("DNS:x"))), server.authority.ca());
         Await.until(
-                "clients of the new authority are let in",
+                "clients of the new CA are accepted",
                 TlsListenerFixture.TIMEOUT,
                 () -> server.probe(newCaClient).startsWith("HTTP/1.1 200 "));
 
@@ -134,7 +134,7 @@ class RemoteRenewalTest {
 
     private static void awaitServerCertificate(String name, TlsListenerFixture server, SSLContext context) {
         Await.until(
-                "the new one is shown",
+                "the new certificate is served",
                 TlsListenerFixture.TIMEOUT,
                 () -> serverSubject(server, context),
                 ("CN=" + name)::equals);
@@ -166,7 +166,7 @@ class RemoteRenewalTest {
         TlsClient idle = server.connect(server.sslContext(server.operator()));
         idle.send(LIVEZ).readUntil("ok\n");
 
-        // No clock can show such a late time, so reading the time fails.
+        // Overflow the clock, so that reading the time throws.
         server.clockOffset.set(Duration.ofSeconds(Long.MAX_VALUE));
 
         assertEquals("", idle.readToEnd());
@@ -186,16 +186,19 @@ class RemoteRenewalTest {
         TlsListenerFixture.replaceFile(truncated, server.files.cert());
         server.triggerReload();
         String error = Await.until(
-                        "it is told", TlsListenerFixture.TIMEOUT, server.listener::error, Optional::isPresent)
+                        "the error is reported",
+                        TlsListenerFixture.TIMEOUT,
+                        server.listener::error,
+                        Optional::isPresent)
                 .orElseThrow();
 
-        assertTrue(error.contains("keeps using its old files"), error);
+        assertTrue(error.contains("still using its previous files"), error);
         assertTrue(error.contains(server.files.cert().toString()), error);
         assertTrue(server.probe(operator).startsWith("HTTP/1.1 200 "));
         existing.send(LIVEZ).readUntil("ok\n");
 
-        server.installCertificate(server.issueServer("mended"));
-        awaitServerCertificate("mended", server, operator);
+        server.installCertificate(server.issueServer("fixed"));
+        awaitServerCertificate("fixed", server, operator);
         assertEquals(Optional.empty(), server.listener.error());
         assertEquals(1, countLogLines("invalid PEM certificate"), log.lines()::toString);
     }
@@ -206,7 +209,7 @@ class RemoteRenewalTest {
             Files.delete(unstarted.files.key());
         }));
         String error = server.listener.error().orElseThrow();
-        assertTrue(error.contains("is closed, because its files cannot be used"), error);
+        assertTrue(error.contains("is not open because its files are invalid"), error);
         assertTrue(error.contains(server.files.key() + ": no such file"), error);
         assertTrue(log.lines().get(0).contains(error), log.lines()::toString);
 
@@ -214,7 +217,7 @@ class RemoteRenewalTest {
         server.awaitOpen();
 
         assertTrue(server.probe(server.sslContext(server.operator())).startsWith("HTTP/1.1 200 "));
-        Await.until("nothing is wrong any more", TlsListenerFixture.TIMEOUT, server.listener::error, Optional::isEmpty);
+        Await.until("the error is cleared", TlsListenerFixture.TIMEOUT, server.listener::error, Optional::isEmpty);
     }
 
     @Test
@@ -224,7 +227,10 @@ class RemoteRenewalTest {
             TlsListenerFixture server = register(
                     TlsListenerFixture.startWithSetup(directory, unstarted -> portHolder.bind(unstarted.address)));
             String error = Await.until(
-                            "it is told", TlsListenerFixture.TIMEOUT, server.listener::error, Optional::isPresent)
+                            "the error is reported",
+                            TlsListenerFixture.TIMEOUT,
+                            server.listener::error,
+                            Optional::isPresent)
                     .orElseThrow();
             assertTrue(error.matches("The TLS listener cannot bind to .*in use.*"), error);
         }
@@ -232,7 +238,7 @@ class RemoteRenewalTest {
         IssuedCertificate operator = server.operator();
 
         Await.until(
-                "it is open",
+                "the listener is open",
                 TlsListenerFixture.TIMEOUT,
                 () -> server.probe(server.sslContext(operator)).startsWith("HTTP/1.1 200 "));
 

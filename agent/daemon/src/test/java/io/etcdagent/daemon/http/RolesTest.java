@@ -16,12 +16,12 @@ import java.util.Map;
 import java.util.concurrent.CountDownLatch;
 import org.junit.jupiter.api.Test;
 
-/** Tests which role may do what. */
+/** Tests authorization by role. */
 class RolesTest {
 
     /**
-     * Calls every route with every role. The routes are replaced by fakes that only record whether they were reached.
-     * Which role each of them needs is compared with the description of the API, by its tests.
+     * Calls every route with every role, using stubs that record whether they were reached. OpenApiTest checks the
+     * required roles against the specification.
      */
     @Test
     void routes_requireTheirRole() {
@@ -47,13 +47,13 @@ class RolesTest {
         UnixListener.LocalUsers users = new UnixListener.LocalUsers(115, UnixListener.LocalUsers.parsePasswd(passwd));
         assertEquals(new Caller("uid=0 (root) pid=123", "uid=0 (root)", Role.OPERATE), users.caller(0, 123));
         assertEquals(new Caller("uid=7 pid=123", "uid=7", Role.OBSERVE), users.caller(7, 123));
-        assertEquals(Role.OPERATE, users.caller(115, 123).role(), "the agent's own user");
+        assertEquals(Role.OPERATE, users.caller(115, 123).role(), "the agent's user");
     }
 
-    /** Needs root, to run a client as another user. Without root the tests above still cover the decision. */
+    /** Requires root to run a client as another user. Without root, the tests above still cover the role mapping. */
     @Test
     void otherLocalUsers_canOnlyObserve() throws Exception {
-        assumeTrue(UnixListenerFixture.currentUid() == 0, "only root can become somebody else");
+        assumeTrue(UnixListenerFixture.currentUid() == 0, "switching users requires root");
         try (UnixListenerFixture server = worldAccessibleServer(HttpServer.Limits.local())) {
             assertEquals(
                     200,
@@ -73,7 +73,7 @@ class RolesTest {
 
     @Test
     void observers_cannotExhaustOperatorCapacity() throws Exception {
-        assumeTrue(UnixListenerFixture.currentUid() == 0, "only root can become somebody else");
+        assumeTrue(UnixListenerFixture.currentUid() == 0, "switching users requires root");
         try (UnixListenerFixture server = worldAccessibleServer(UnixListenerFixture.longTimeouts())) {
             List<Process> observers = new ArrayList<>();
             CountDownLatch started = new CountDownLatch(1);

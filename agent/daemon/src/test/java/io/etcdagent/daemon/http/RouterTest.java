@@ -11,10 +11,9 @@ import java.util.Map;
 import java.util.TreeMap;
 import org.junit.jupiter.api.Test;
 
-/** Tests how paths, parameters and headers lead to a route. */
+/** Tests the matching of paths, parameters and headers. */
 class RouterTest {
 
-    /** The bodies of all POST requests. */
     private final List<String> postedBodies = new ArrayList<>();
 
     private final Router router = new Router(
@@ -24,7 +23,7 @@ class RouterTest {
                     route(
                             Method.GET,
                             "/things",
-                            request -> request.stringParameter("from") + request.longParameter("most", 7, 9)),
+                            request -> request.stringParameter("from") + request.longParameter("max", 7, 9)),
                     route(Method.POST, "/things", request -> {
                         postedBodies.add(request.body());
                         return "";
@@ -32,7 +31,6 @@ class RouterTest {
             "",
             new AuditLog(System::nanoTime));
 
-    /** What a route of this test answers. */
     private interface Handler {
         String handle(Request request) throws ApiException;
     }
@@ -55,7 +53,7 @@ class RouterTest {
         for (int i = 0; i < header.length; i += 2) {
             headers.put(header[i], header[i + 1]);
         }
-        Caller caller = new Caller("somebody", Role.OPERATE);
+        Caller caller = new Caller("test-caller", Role.OPERATE);
         return (Response.Document) router.handle(new Request(method, target, headers, "{}", caller));
     }
 
@@ -89,8 +87,8 @@ class RouterTest {
 
     @Test
     void parameters_unknownOrOnPost_areRejected() {
-        assertEquals("x9", send("GET", "/things?from=x&most=9").body());
-        for (String query : List.of("from=x&from=y", "from", "=x", "most=10", "most=-1", "most=", "dryRun=true")) {
+        assertEquals("x9", send("GET", "/things?from=x&max=9").body());
+        for (String query : List.of("from=x&from=y", "from", "=x", "max=10", "max=-1", "max=", "dryRun=true")) {
             assertEquals(400, send("GET", "/things?" + query).status(), query);
         }
         String json = "application/json";
@@ -99,7 +97,7 @@ class RouterTest {
             assertEquals(
                     400, send("POST", "/things" + query, "content-type", json).status(), query);
         }
-        assertEquals(List.of("{}"), postedBodies, "what was refused is not done");
+        assertEquals(List.of("{}"), postedBodies, "rejected requests must not reach the route");
     }
 
     @Test

@@ -69,7 +69,7 @@ class SocketFileTest {
     void open_socketInUse_fails() throws Exception {
         whileServing(() -> {
             String message = openError();
-            assertTrue(message.contains("Another process answers on " + socket), message);
+            assertTrue(message.contains("Another process is listening on " + socket), message);
             assertEquals(200, Curl.run(socket, "http://localhost/livez").status());
         });
     }
@@ -87,12 +87,12 @@ class SocketFileTest {
         assertTrue(Files.exists(socket));
     }
 
-    /** A pipe refuses a connection as the socket of a dead agent does. */
+    /** A named pipe refuses connections just like a stale socket. */
     @Test
     void open_notASocket_fails() throws Exception {
         assertEquals(0, new ProcessBuilder("mkfifo", socket.toString()).start().waitFor());
         String message = openError();
-        assertTrue(message.contains("other than a socket"), message);
+        assertTrue(message.contains("is not a socket"), message);
         assertEquals(List.of(socket), listFiles());
     }
 
@@ -148,7 +148,6 @@ class SocketFileTest {
         }
     }
 
-    /** Runs while a server is open. */
     @FunctionalInterface
     private interface Action {
         void run() throws Exception;
@@ -169,7 +168,7 @@ class SocketFileTest {
                 Runnable::run);
     }
 
-    /** Leaves a socket file behind, as a process does that dies. */
+    /** Creates a socket file without a listener, as a crashed process would leave it. */
     private static void createStaleSocket(Path path) throws IOException {
         try (ServerSocketChannel channel = ServerSocketChannel.open(StandardProtocolFamily.UNIX)) {
             channel.bind(UnixDomainSocketAddress.of(path));

@@ -24,7 +24,7 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
-/** Tests answers that are sent piece by piece: events as they happen, and bodies as fast as the client reads them. */
+/** Tests event streams and streamed bodies. */
 class StreamsTest {
 
     private static final String EVENTS = RawClient.get("/v1/operations/5f3a/events");
@@ -81,10 +81,12 @@ class StreamsTest {
         RawClient client = server.connect().send(EVENTS);
         client.readUntil("\r\n\r\n");
         client.close();
-        assertTrue(nextSubscription().closed().await(10, TimeUnit.SECONDS), "the heartbeat comes after 15 s");
+        assertTrue(
+                nextSubscription().closed().await(10, TimeUnit.SECONDS),
+                "not unsubscribed before the first heartbeat at 15 s");
     }
 
-    /** A heartbeat that finds that the client has left closes the channel at once. */
+    /** A heartbeat that detects the disconnect closes the channel synchronously. */
     @Test
     void disconnect_duringEvent_doesNotDeadlock() throws Exception {
         reopen(UnixListenerFixture.rapidHeartbeats());
@@ -119,9 +121,9 @@ class StreamsTest {
             subscription.subscriber().onNext(large);
             sent++;
         }
-        assertTrue(subscription.closed().await(60, TimeUnit.SECONDS), sent + " events were taken");
+        assertTrue(subscription.closed().await(60, TimeUnit.SECONDS), sent + " events were accepted");
         long received = client.readToEnd().length();
-        assertTrue(received < 2 * 1024 * 1024, received + " bytes had been kept");
+        assertTrue(received < 2 * 1024 * 1024, received + " bytes were buffered");
     }
 
     @Test
@@ -129,9 +131,9 @@ class StreamsTest {
         server.api.pastEvents = Collections.nCopies(64, Samples.event(1, "x".repeat(16 * 1024)));
         RawClient client = server.connect().send(EVENTS);
         var subscription = nextSubscription();
-        subscription.subscriber().onNext(Samples.event(2, "and then this"));
+        subscription.subscriber().onNext(Samples.event(2, "live event"));
         subscription.subscriber().onComplete();
-        assertTrue(client.readUntil(LAST_CHUNK).contains("and then this"));
+        assertTrue(client.readUntil(LAST_CHUNK).contains("live event"));
     }
 
     @Test
@@ -153,7 +155,7 @@ class StreamsTest {
         RawClient idle = server.connect().send(EVENTS);
         nextSubscription().subscriber().onComplete();
         idle.readUntil(LAST_CHUNK);
-        // Otherwise it would wait for 20 s.
+        // The shutdown grace period is 20 s.
         assertTimeout(Duration.ofSeconds(10), server.listener::close);
         assertTrue(streaming.readToEnd().endsWith(LAST_CHUNK));
         idle.readToEnd();
@@ -172,7 +174,7 @@ class StreamsTest {
         };
         Curl.Result response = server.curl("http://l/v1/keys");
         assertEquals("application/x-ndjson", response.header("content-type"));
-        // There may be empty lines, which are heartbeats.
+        // Skip heartbeats.
         assertTrue(lines.equals(
                 response.body().lines().filter(line -> !line.isEmpty()).toList()));
     }
@@ -180,20 +182,20 @@ class StreamsTest {
     @Test
     void failure_isReportedAsStatusOrAsLastLine() throws Exception {
         server.api.onQuery = output -> {
-            throw ProblemType.UNAVAILABLE.toException("etcd is away");
+            throw ProblemType.UNAVAILABLE.toException("etcd is down");
         };
         Curl.Result refused = server.curl("http://l/v1/tables");
         assertEquals(503, refused.status());
-        assertTrue(refused.body().contains("etcd is away"), refused.body());
+        assertTrue(refused.body().contains("etcd is down"), refused.body());
 
         server.api.onQuery = output -> {
             write(output, LINE);
-            throw ProblemType.COMPACTED.toException("it is gone");
+            throw ProblemType.COMPACTED.toException("revision compacted");
         };
         assertEndsWithProblem(ProblemType.COMPACTED);
         server.api.onQuery = output -> {
             write(output, LINE);
-            throw new IllegalStateException("a defect");
+            throw new IllegalStateException("injected bug");
         };
         assertEndsWithProblem(ProblemType.INTERNAL_ERROR);
     }
@@ -206,18 +208,18 @@ class StreamsTest {
         assertTrue(response.body().endsWith("}\n"), response.body());
     }
 
-    /** A connection may be kept for years. */
+    /** A leak would accumulate, because a connection may stay open for years. */
     @Test
     void rejectedRequests_doNotLeakCallbacks() throws Exception {
         AtomicInteger callbacks = new AtomicInteger();
         AtomicInteger requests = new AtomicInteger();
         server.api.onQuery = output -> {
             output.onDisconnect(callbacks::incrementAndGet);
-            throw ProblemType.COMPACTED.toException("refused as number " + requests.incrementAndGet() + "!");
+            throw ProblemType.COMPACTED.toException("rejected request " + requests.incrementAndGet() + "!");
         };
         RawClient client = server.connect();
         for (int i = 1; i <= 200; i++) {
-            client.send(RawClient.get("/v1/keys")).readUntil("refused as number " + i + "!");
+            client.send(RawClient.get("/v1/keys")).readUntil("rejected request " + i + "!");
         }
         assertEquals(200, callbacks.get());
         CountDownLatch disconnected = new CountDownLatch(1);
@@ -229,10 +231,10 @@ class StreamsTest {
         client.send(RawClient.get("/v1/keys")).readUntil("line");
         client.close();
         assertTrue(disconnected.await(60, TimeUnit.SECONDS));
-        assertEquals(200, callbacks.get(), "told again");
+        assertEquals(200, callbacks.get(), "callbacks of previous requests ran again");
     }
 
-    /** Both if the writer fails, and if it just ends. */
+    /** Covers a writer that fails and one that returns early. */
     @Test
     void body_shorterThanContentLength_closesConnection() throws Exception {
         for (boolean fails : new boolean[] {true, false}) {
@@ -240,7 +242,7 @@ class StreamsTest {
                 output.setContentLength(LINE.length() * 2L);
                 write(output, LINE);
                 if (fails) {
-                    throw ProblemType.UNAVAILABLE.toException("the member ended");
+                    throw ProblemType.UNAVAILABLE.toException("the member exited");
                 }
             };
             String response =

@@ -8,6 +8,7 @@ import java.io.Closeable;
 import java.io.IOException;
 import java.net.InetSocketAddress;
 import java.net.Socket;
+import java.net.SocketTimeoutException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.security.GeneralSecurityException;
@@ -17,7 +18,7 @@ import javax.net.ssl.SSLContext;
 import javax.net.ssl.SSLSocket;
 import javax.net.ssl.TrustManager;
 
-/** A client over TLS that sends exactly the bytes that a test wants. Every wait has a deadline. */
+/** A TLS client that sends raw bytes. All blocking calls have a timeout. */
 public final class TlsClient implements Closeable {
 
     static final int TIMEOUT_MILLIS = 60_000;
@@ -30,10 +31,10 @@ public final class TlsClient implements Closeable {
     }
 
     /**
-     * The TLS settings of a client.
+     * Creates a client context.
      *
-     * @param identity empty for a client without a certificate
-     * @param ca the CA that the client trusts
+     * @param identity the client certificate, if any
+     * @param ca the trusted CA
      */
     public static SSLContext context(Optional<IssuedCertificate> identity, Path ca)
             throws GeneralSecurityException, IOException {
@@ -53,7 +54,7 @@ public final class TlsClient implements Closeable {
         }
     }
 
-    /** Connects, and makes the handshake. The server may still reject the client's certificate after that. */
+    /** Connects and performs the handshake. The server may still reject the client certificate afterward. */
     public static TlsClient connect(InetSocketAddress server, SSLContext context, String... protocols)
             throws IOException {
         Socket plain = new Socket();
@@ -83,11 +84,11 @@ public final class TlsClient implements Closeable {
         return this;
     }
 
-    /** Reads until this text has come, and returns everything since the last call. */
+    /** Reads until the text arrives, and returns everything received since the previous call. */
     public String readUntil(String text) throws IOException {
         while (received.indexOf(text) < 0) {
             if (!readSome()) {
-                throw new IOException("closed before \"" + text + "\" came, after: " + received);
+                throw new IOException("connection closed while waiting for \"" + text + "\", received: " + received);
             }
         }
         String all = received.toString();
@@ -95,17 +96,15 @@ public final class TlsClient implements Closeable {
         return all;
     }
 
-    /**
-     * Reads until the server has closed the connection, in whatever way, and returns everything since the last call.
-     */
+    /** Reads until the connection is closed or reset, and returns everything received since the previous call. */
     String readToEnd() throws IOException {
         try {
             boolean open = true;
             while (open) {
                 open = readSome();
             }
-        } catch (java.net.SocketTimeoutException e) {
-            throw new IOException("still open, after: " + received, e);
+        } catch (SocketTimeoutException e) {
+            throw new IOException("read timed out, received: " + received, e);
         } catch (IOException e) {
             return received.toString();
         }

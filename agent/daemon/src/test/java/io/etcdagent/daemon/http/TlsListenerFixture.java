@@ -26,13 +26,12 @@ import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.atomic.AtomicReference;
 import javax.net.ssl.SSLContext;
 
-/** A TLS listener on a loopback address of its own, with real certificates in files that a test may replace. */
+/** Runs a {@link TlsListener} on a dedicated loopback address, with certificate files that a test can replace. */
 public final class TlsListenerFixture implements AutoCloseable {
 
     static final Duration TIMEOUT = Duration.ofSeconds(15);
     static final int PORT = 2390;
 
-    /** Who has which role. */
     static final CertificateRoles ROLES = new CertificateRoles(
             CertificateRoles.Name.parseList("cn:observer"),
             CertificateRoles.Name.parseList("dns:inspector.example"),
@@ -80,7 +79,7 @@ public final class TlsListenerFixture implements AutoCloseable {
         return start(directory, TlsListener.Limits.defaults());
     }
 
-    /** Returns when the listener is open. */
+    /** Starts a listener and waits until it is open. */
     static TlsListenerFixture start(Path directory, TlsListener.Limits limits) throws IOException {
         TlsListenerFixture fixture = new TlsListenerFixture(directory, limits, unstarted -> {});
         fixture.awaitOpen();
@@ -91,7 +90,7 @@ public final class TlsListenerFixture implements AutoCloseable {
         return new TlsListenerFixture(directory, TlsListener.Limits.defaults(), setup);
     }
 
-    /** These limits, but with other ones for a single client. */
+    /** Returns the given limits with different per-client limits. */
     static TlsListener.Limits limits(
             HttpServer.Limits http, Duration handshakeTimeout, int maxConnectionsPerClient, int maxStreamsPerClient) {
         return new TlsListener.Limits(
@@ -117,20 +116,20 @@ public final class TlsListenerFixture implements AutoCloseable {
         return authority.issue(name, List.of("IP:" + address.getHostString(), "DNS:localhost"));
     }
 
-    /** Replaces the certificate of the listener. */
+    /** Replaces the server certificate. */
     void installCertificate(IssuedCertificate server) throws IOException {
         replaceFile(server.certificate(), files.cert());
         replaceFile(server.key(), files.key());
         triggerReload();
     }
 
-    /** Replaces the CAs whose client certificates the listener accepts. */
+    /** Replaces the trusted client CAs. */
     void trust(Path clientCa) throws IOException {
         replaceFile(clientCa, files.clientCa());
         triggerReload();
     }
 
-    /** Makes the next check of the files due, which comes every two seconds. */
+    /** Advances the clock past the two-second reload interval. */
     void triggerReload() {
         nanosOffset.addAndGet(TimeUnit.SECONDS.toNanos(2));
     }
@@ -146,7 +145,7 @@ public final class TlsListenerFixture implements AutoCloseable {
         return client("operator");
     }
 
-    /** A client certificate from the CA that the listener trusts. */
+    /** Returns a client certificate signed by the trusted CA. */
     public IssuedCertificate client(String name) {
         return Pki.getOrIssue(name);
     }
@@ -155,7 +154,7 @@ public final class TlsListenerFixture implements AutoCloseable {
         return TlsClient.context(Optional.of(identity), authority.ca());
     }
 
-    /** Connects a client, which is closed with the listener at the latest. */
+    /** Connects a client, which is closed with this fixture. */
     public TlsClient connect(SSLContext context, String... protocols) throws IOException {
         TlsClient client = TlsClient.connect(address, context, protocols);
         clients.add(client);
@@ -169,7 +168,7 @@ public final class TlsListenerFixture implements AutoCloseable {
         return socket;
     }
 
-    /** Requests /livez, and returns the answer, or the error if the client is refused. */
+    /** Requests /livez and returns the response, or "refused: " followed by the error. */
     String probe(SSLContext context, String... protocols) {
         try (TlsClient client = connect(context, protocols)) {
             return client.send(TlsClient.get("/livez")).readUntil("ok\n");
@@ -188,12 +187,12 @@ public final class TlsListenerFixture implements AutoCloseable {
         range.close();
     }
 
-    /** One CA for all tests of the process, because openssl takes longer than most of them. */
+    /** A CA shared by all tests, because running openssl takes longer than most of them. */
     private static final class Pki {
         private static final Path DIRECTORY = newDirectory();
         private static final TestCertificates AUTHORITY = TestCertificates.create(DIRECTORY);
 
-        /** A new directory, because files from an earlier run would be from another CA. */
+        /** Creates a new directory, because files from a previous run would belong to another CA. */
         private static Path newDirectory() {
             try {
                 return Files.createTempDirectory(Files.createDirectories(Path.of("target")), "pki-")

@@ -19,13 +19,13 @@ import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** Tests what TLS scanners check first. It uses openssl, which can be told to offer weak options. */
+/** Runs the basic checks of a TLS scanner, using openssl to offer weak protocols and ciphers. */
 class TlsScanTest {
 
-    /** Without this, openssl itself refuses weak options. */
+    /** Without this, openssl refuses to offer weak options. */
     private static final String ALLOW_WEAK = ":@SECLEVEL=0";
 
-    /** All ciphers of this openssl, except the six suites of TLS 1.2 that are allowed. */
+    /** All ciphers except the six allowed TLS 1.2 suites. */
     private static final String DISALLOWED_CIPHERS = "ALL:COMPLEMENTOFALL:!ECDHE+AESGCM:!ECDHE+CHACHA20";
 
     @TempDir
@@ -45,7 +45,7 @@ class TlsScanTest {
         server.close();
     }
 
-    /** Runs openssl, which sends this text once it is connected, and returns its output. */
+    /** Runs openssl s_client with the given input, and returns its output up to the stop marker, if any. */
     private String connect(String input, String stopMarker, String... options)
             throws IOException, InterruptedException {
         List<String> command = new ArrayList<>(List.of("openssl", "s_client", "-ign_eof"));
@@ -73,7 +73,7 @@ class TlsScanTest {
         }
     }
 
-    /** If the handshake failed, openssl has ended already, and its output says why. */
+    /** Tolerates a broken pipe, because openssl exits as soon as the handshake fails. */
     private static void send(OutputStream stdin, String text) {
         try {
             stdin.write(text.getBytes(StandardCharsets.US_ASCII));
@@ -112,7 +112,7 @@ class TlsScanTest {
         List<String> names = List.of("IP:" + server.address.getHostString());
         server.installCertificate(server.authority.issueWithRsaKey("rsa", names));
         Await.until(
-                "the RSA certificate is shown",
+                "the RSA certificate is served",
                 TlsListenerFixture.TIMEOUT,
                 () -> probe("-tls1_2", "-cipher", "aRSA").contains("HTTP/1.1 200"));
         assertDisallowedCiphersRejected();

@@ -18,14 +18,14 @@ import java.util.concurrent.Executors;
 import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
 
-/** A server on a socket of its own, in a directory whose path is short enough wherever the tests run. */
+/** Runs a {@link UnixListener} in a temporary directory whose path is short enough for a socket. */
 public final class UnixListenerFixture implements AutoCloseable {
 
     public static final int CONNECTIONS = 3;
     public static final int WORKERS = 2;
     public static final int QUEUE_SIZE = 2;
 
-    /** Far more than a busy machine needs. */
+    /** Never expires, even on a loaded machine. */
     private static final Duration LONG_TIMEOUT = Duration.ofSeconds(60);
 
     public final FakeAgentApi api = new FakeAgentApi();
@@ -49,7 +49,7 @@ public final class UnixListenerFixture implements AutoCloseable {
         listener = UnixListener.open(socket, api.routes(), limits, eventLoops, workers, observers, streamPool);
     }
 
-    /** The user that the kernel reports when a test connects. */
+    /** Returns the UID that the server sees for test clients. */
     public static int currentUid() throws IOException {
         return ReadAccess.effectiveUid();
     }
@@ -59,22 +59,19 @@ public final class UnixListenerFixture implements AutoCloseable {
     }
 
     /**
-     * Limits under which no client times out, with few connections, frequent heartbeats, and so much time for running
-     * answers at the close that a test notices who uses it.
+     * Returns limits with few connections, frequent heartbeats and no effective timeouts. The shutdown grace period is
+     * long enough for a test to detect a close that waits for it.
      */
     public static HttpServer.Limits longTimeouts() {
         return limits(CONNECTIONS, LONG_TIMEOUT, Duration.ofMillis(100));
     }
 
-    /** Like {@link #longTimeouts()}, but with constant heartbeats. */
+    /** Like {@link #longTimeouts()}, but with near-continuous heartbeats. */
     public static HttpServer.Limits rapidHeartbeats() {
         return limits(CONNECTIONS, LONG_TIMEOUT, Duration.ofNanos(100_000));
     }
 
-    /**
-     * Like {@link #longTimeouts()}, but with time limits so short that a test can wait for them, and still long enough for a
-     * client that has just connected on a busy machine.
-     */
+    /** Returns limits with timeouts that a test can wait for, but that still work on a loaded machine. */
     public static HttpServer.Limits shortTimeouts() {
         return limits(10, Duration.ofSeconds(3), Duration.ofMillis(100));
     }
@@ -94,18 +91,18 @@ public final class UnixListenerFixture implements AutoCloseable {
         return Curl.run(socket, arguments);
     }
 
-    /** Connects a client, which is closed with the server at the latest. */
+    /** Connects a client, which is closed with this fixture. */
     public RawClient connect() throws IOException {
         RawClient client = RawClient.connect(socket);
         clients.add(client);
         return client;
     }
 
-    /** Blocks the thread that answers a request until a test releases it. */
+    /** Blocks a worker thread until the test releases the latch. */
     public static void await(CountDownLatch latch) {
         try {
             if (!latch.await(LONG_TIMEOUT.toSeconds(), TimeUnit.SECONDS)) {
-                throw new AssertionError("nothing came");
+                throw new AssertionError("latch was not released in time");
             }
         } catch (InterruptedException e) {
             throw new AssertionError(e);
@@ -129,7 +126,7 @@ public final class UnixListenerFixture implements AutoCloseable {
     private void awaitWorkers() {
         try {
             if (!workers.awaitTermination(LONG_TIMEOUT.toSeconds(), TimeUnit.SECONDS)) {
-                throw new IllegalStateException("a worker is stuck");
+                throw new IllegalStateException("workers did not terminate");
             }
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
