@@ -268,7 +268,8 @@ public final class Main {
         say(failure.getMessage());
         ExitCode code = ExitCode.UNREACHABLE;
         if (failure instanceof AgentUnreachableException unreachable) {
-            hint(unreachable.remedy());
+            unreachable.notice().details().forEach(this::hint);
+            unreachable.notice().next().forEach(step -> hint(step.text()));
         } else if (failure instanceof AgentProtocolException) {
             hint("Check that this is the agent's socket or address, and that etcd-agent has the same version as"
                     + " etcd-agentctl: etcd-agentctl --version");

@@ -1,5 +1,7 @@
 package io.etcdagent.protocol.client;
 
+import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.Notice;
 import org.jspecify.annotations.Nullable;
 
 /** Thrown when no complete response was received. The agent may or may not have executed the request. */
@@ -7,42 +9,30 @@ public final class AgentUnreachableException extends AgentException {
 
     private static final long serialVersionUID = 1;
 
-    /** The cause of the failure, with a suggested remedy. */
+    private static final NextStep CHECK_STATUS = new NextStep("To check the agent", "systemctl status etcd-agent");
+    private static final NextStep CHECK_LOG = new NextStep("To see the agent's log", "journalctl -u etcd-agent -n 50");
+    private static final NextStep CHECK_REMOTE_LOG =
+            new NextStep("To see the log, run on the agent's host", "journalctl -u etcd-agent -n 20");
+
+    /** The cause of the failure. */
     public enum Reason {
-        SOCKET_MISSING("no such socket", "Check that the agent is running on this host: systemctl status etcd-agent"),
-        SOCKET_REFUSED(
-                "connection refused",
-                "Start the agent: systemctl start etcd-agent; if it exits again: journalctl -u etcd-agent -n 50"),
-        PERMISSION_DENIED(
-                "permission denied",
-                "Run as root, or join the etcd-agent group and log in again: usermod -aG etcd-agent USER"),
-        BUSY("the agent is not accepting connections", "Check the agent's log: journalctl -u etcd-agent -n 50"),
-        TIMED_OUT("request timed out", "Check the agent's log: journalctl -u etcd-agent -n 50"),
-        CONNECTION_LOST(
-                "connection closed before the response was complete",
-                "The agent exited, or dropped this client for not reading for a minute. Check: systemctl status etcd-agent"),
-        UNKNOWN_HOST("unknown host", "Check the host name: getent hosts NAME"),
-        NOT_LISTENING(
-                "connection refused",
-                "On that node, check that ETCD_AGENT_LISTEN is set in /etc/default/etcd-agent and that the agent is running: systemctl status etcd-agent; ss -ltn"),
-        HOST_UNREACHABLE(
-                "host unreachable", "Check that the host is up and that no firewall blocks the port: nc -vz HOST PORT"),
-        TLS_HANDSHAKE_FAILED(
-                "TLS 1.3 handshake failed",
-                "Check the port against ETCD_AGENT_LISTEN in /etc/default/etcd-agent on that node, and the agent's log: journalctl -u etcd-agent -n 20"),
-        SERVER_CERTIFICATE_UNTRUSTED(
-                "server certificate verification failed",
-                "Check that the certificate is signed by the CA in --cacert and is valid for this host: openssl s_client -connect HOST:PORT </dev/null | openssl x509 -noout -issuer -dates -ext subjectAltName,extendedKeyUsage"),
-        CLIENT_CERTIFICATE_REJECTED(
-                "client certificate rejected",
-                "The --cert file must be valid for client authentication and signed by a CA in the agent's ETCD_AGENT_LISTEN_CACERT. Check: openssl x509 -noout -issuer -enddate -ext extendedKeyUsage -in FILE; on that node: journalctl -u etcd-agent -n 20");
+        SOCKET_MISSING("no such socket"),
+        SOCKET_REFUSED("connection refused"),
+        PERMISSION_DENIED("permission denied"),
+        BUSY("the agent is not accepting connections"),
+        TIMED_OUT("request timed out"),
+        CONNECTION_LOST("connection closed before the response was complete"),
+        UNKNOWN_HOST("unknown host"),
+        NOT_LISTENING("connection refused"),
+        HOST_UNREACHABLE("host unreachable"),
+        TLS_HANDSHAKE_FAILED("TLS 1.3 handshake failed"),
+        SERVER_CERTIFICATE_UNTRUSTED("server certificate verification failed"),
+        CLIENT_CERTIFICATE_REJECTED("client certificate rejected");
 
         private final String description;
-        private final String remedy;
 
-        Reason(String description, String remedy) {
+        Reason(String description) {
             this.description = description;
-            this.remedy = remedy;
         }
     }
 
@@ -50,7 +40,7 @@ public final class AgentUnreachableException extends AgentException {
 
     /** If a cause is given, the message of its root cause is appended. */
     AgentUnreachableException(Reason reason, String agent, @Nullable Throwable cause) {
-        super("cannot reach the agent at " + agent + ": " + reason.description + detail(cause), cause);
+        super("Cannot reach the agent at " + agent + ": " + reason.description + detail(cause), cause);
         this.reason = reason;
     }
 
@@ -58,9 +48,44 @@ public final class AgentUnreachableException extends AgentException {
         return reason;
     }
 
-    /** Returns the suggested action, including a command to run. */
-    public String remedy() {
-        return reason.remedy;
+    /** Returns the failure together with troubleshooting steps. */
+    public Notice notice() {
+        Notice notice = Notice.of(getMessage() + ".");
+        return switch (reason) {
+            case SOCKET_MISSING -> notice.withNext(CHECK_STATUS);
+            case SOCKET_REFUSED ->
+                notice.withNext("To start the agent", "systemctl start etcd-agent")
+                        .withNext(CHECK_LOG);
+            case PERMISSION_DENIED ->
+                notice.withDetail("Run as root, or join the etcd-agent group and log in again.")
+                        .withNext("To join the group", "usermod -aG etcd-agent USER");
+            case BUSY, TIMED_OUT -> notice.withNext(CHECK_LOG);
+            case CONNECTION_LOST ->
+                notice.withDetail("The agent exited, or dropped this client for not reading for a minute.")
+                        .withNext(CHECK_STATUS);
+            case UNKNOWN_HOST -> notice.withNext("To check the host name", "getent hosts NAME");
+            case NOT_LISTENING ->
+                notice.withDetail("The agent must be running with ETCD_AGENT_LISTEN set in /etc/default/etcd-agent.")
+                        .withNext("To check, run on the agent's host", "systemctl status etcd-agent; ss -ltn");
+            case HOST_UNREACHABLE ->
+                notice.withDetail("The host may be down, or a firewall may block the port.")
+                        .withNext("To test the port", "nc -vz HOST PORT");
+            case TLS_HANDSHAKE_FAILED ->
+                notice.withDetail("The port must match ETCD_AGENT_LISTEN in the agent's /etc/default/etcd-agent.")
+                        .withNext(CHECK_REMOTE_LOG);
+            case SERVER_CERTIFICATE_UNTRUSTED ->
+                notice.withDetail("The certificate must be signed by a CA in --cacert and be valid for this host.")
+                        .withNext(
+                                "To inspect it",
+                                "openssl s_client -connect HOST:PORT </dev/null | openssl x509 -noout -issuer"
+                                        + " -dates -ext subjectAltName,extendedKeyUsage");
+            case CLIENT_CERTIFICATE_REJECTED ->
+                notice.withDetail("The --cert file must be valid for client authentication and be signed by a CA in"
+                                + " the agent's ETCD_AGENT_LISTEN_CACERT.")
+                        .withNext(
+                                "To inspect it", "openssl x509 -noout -issuer -enddate -ext extendedKeyUsage -in FILE")
+                        .withNext(CHECK_REMOTE_LOG);
+        };
     }
 
     private static String detail(@Nullable Throwable cause) {

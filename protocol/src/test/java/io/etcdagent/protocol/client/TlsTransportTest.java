@@ -93,7 +93,9 @@ final class TlsTransportTest {
             AgentUnreachableException untrusted =
                     assertUnreachable(client(agent.port(), client, otherAuthority.ca(), LONG_TIMEOUT));
             assertEquals(Reason.SERVER_CERTIFICATE_UNTRUSTED, untrusted.reason(), untrusted.getMessage());
-            assertTrue(untrusted.remedy().contains("--cacert"), untrusted.remedy());
+            assertTrue(
+                    untrusted.notice().text().contains("--cacert"),
+                    untrusted.notice().text());
         }
         for (Issued invalid : List.of(
                 authority.issue("elsewhere", "DNS:elsewhere.example,IP:192.0.2.1"),
@@ -117,7 +119,9 @@ final class TlsTransportTest {
                 AgentUnreachableException failure =
                         assertUnreachable(client(agent.port(), identity, authority.ca(), LONG_TIMEOUT));
                 assertEquals(Reason.CLIENT_CERTIFICATE_REJECTED, failure.reason(), failure.getMessage());
-                assertTrue(failure.remedy().contains("ETCD_AGENT_LISTEN_CACERT"), failure.remedy());
+                assertTrue(
+                        failure.notice().text().contains("ETCD_AGENT_LISTEN_CACERT"),
+                        failure.notice().text());
             }
             assertEquals(List.of(), agent.requests());
         }

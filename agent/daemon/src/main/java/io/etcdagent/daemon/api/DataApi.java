@@ -9,9 +9,9 @@ import io.etcdagent.daemon.data.Output;
 import io.etcdagent.daemon.etcd.EtcdException;
 import io.etcdagent.daemon.http.ApiException;
 import io.etcdagent.daemon.http.ProblemType;
+import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.RolesView;
 import io.etcdagent.protocol.UsersView;
-import java.util.stream.Collectors;
 
 /** Serves data requests and translates etcd errors into API problems. */
 public final class DataApi implements AgentApi.Data {
@@ -28,13 +28,16 @@ public final class DataApi implements AgentApi.Data {
             reader.execute(query, output);
         } catch (EtcdException e) {
             if (query instanceof WatchQuery && e.oldestRevision().isPresent()) {
-                throw ProblemType.COMPACTED.toException(e.getMessage()
-                        + ". Some changes were missed. To resume from the oldest available revision: etcd-agentctl watch --rev "
-                        + e.oldestRevision().getAsLong());
+                long oldest = e.oldestRevision().getAsLong();
+                Notice notice = Notice.of("The watch missed changes that have been compacted.")
+                        .withDetail(e.getMessage())
+                        .withNext(
+                                "To resume from the oldest available revision", "etcd-agentctl watch --rev " + oldest);
+                throw ProblemType.COMPACTED.toException(notice, e);
             }
             throw toApiException(e, !query.stale());
         } catch (TooManyReadsException e) {
-            throw ProblemType.BUSY.toException(e.getMessage() + " Try again later.");
+            throw ProblemType.BUSY.toException(Notice.of(e.getMessage() + " Try again later."), e);
         }
     }
 
@@ -62,24 +65,28 @@ public final class DataApi implements AgentApi.Data {
      * @param linearizable whether the read was linearizable, in which case a serializable read may still succeed
      */
     private static ApiException toApiException(EtcdException e, boolean linearizable) {
-        String message = e.getMessage();
+        Notice notice = Notice.of("Cannot read from etcd.").withDetail(e.getMessage());
         // etcd returns this error from a member that is partitioned from the quorum.
-        boolean noLeader = message.contains("etcdserver: no leader");
+        boolean noLeader = e.getMessage().contains("etcdserver: no leader");
         return switch (noLeader ? EtcdException.Kind.UNREACHABLE : e.kind()) {
-            case PERMISSION_DENIED -> ProblemType.DENIED_BY_ETCD.toException(message);
-            case COMPACTED ->
-                ProblemType.COMPACTED.toException(message
-                        + ". Any output so far is incomplete. Retry without a revision"
-                        + e.oldestRevision().stream()
-                                .mapToObj(oldest -> ", or with revision " + oldest + " or later")
-                                .collect(Collectors.joining()));
-            case NOT_FOUND -> ProblemType.NOT_FOUND.toException(message);
-            case UNREACHABLE, TIMEOUT ->
-                ProblemType.UNAVAILABLE.toException(message
-                        + (linearizable
-                                ? ". Without a quorum, use --consistency=s to read possibly stale data from one member. To check the cluster: etcd-agentctl health"
-                                : ". To check the cluster: etcd-agentctl health"));
-            case NO_SPACE, REFUSED -> ProblemType.CONFLICT.toException(message);
+            case PERMISSION_DENIED -> ProblemType.DENIED_BY_ETCD.toException(notice, e);
+            case COMPACTED -> {
+                String retry = e.oldestRevision().isPresent()
+                        ? "Retry without a revision, or with revision "
+                                + e.oldestRevision().getAsLong() + " or later."
+                        : "Retry without a revision.";
+                yield ProblemType.COMPACTED.toException(
+                        notice.withDetail("Any output so far is incomplete.").withDetail(retry), e);
+            }
+            case NOT_FOUND -> ProblemType.NOT_FOUND.toException(notice, e);
+            case UNREACHABLE, TIMEOUT -> {
+                if (linearizable) {
+                    notice = notice.withDetail(
+                            "Without a quorum, use --consistency=s to read possibly stale data from one member.");
+                }
+                yield ProblemType.UNAVAILABLE.toException(notice.withNext(HealthApi.CHECK_HEALTH), e);
+            }
+            case NO_SPACE, REFUSED -> ProblemType.CONFLICT.toException(notice, e);
         };
     }
 }

@@ -21,7 +21,9 @@ import io.etcdagent.protocol.GatesReport;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.HealthReport.CheckView;
 import io.etcdagent.protocol.MembersView;
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.NodeView;
+import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationKind;
 import java.time.Duration;
 import java.util.List;
@@ -42,6 +44,7 @@ import org.slf4j.LoggerFactory;
 public final class HealthApi implements AgentApi.Health {
 
     private static final Logger log = LoggerFactory.getLogger(HealthApi.class);
+    static final NextStep CHECK_HEALTH = new NextStep("To check the cluster", "etcd-agentctl health");
 
     /** Longer than a health check with unreachable members, but shorter than the client's request timeout. */
     private static final Duration REFRESH_TIMEOUT = Duration.ofSeconds(8);
@@ -194,47 +197,52 @@ public final class HealthApi implements AgentApi.Health {
     }
 
     /**
-     * Who is down on purpose, why, since when and by whom; empty if nobody is. While there is a disruption record no
-     * other member may be stopped, so that is a reason to call the cluster degraded, even if all members are well.
+     * Returns the reason why the disruption record degrades the cluster, if it does. A record blocks all other restarts, so it counts even if every member is healthy.
      */
     static Optional<String> disruptionReason(CachedDisruption cached, Duration staleAfter) {
-        CachedDisruption.State content = cached.state();
-        String ago = cached.age().toSeconds() + " s ago";
-        String asOf = cached.failure()
-                .map(reason -> " (as of " + ago + "; now " + reason + ")")
-                .orElse("");
-        if (content instanceof CachedDisruption.State.Present present) {
-            return Optional.of(describe(present.stored().disruption()) + asOf + ".");
-        }
-        if (content instanceof CachedDisruption.State.Unsupported unsupported) {
-            return Optional.of("A member may be down on purpose: " + unsupported.reason() + asOf + ".");
-        }
-        // One failed call says little: etcd is asked again at once, and the report shows the members' health anyway.
-        if (cached.failure().isEmpty() || cached.age().compareTo(staleAfter) <= 0) {
+        CachedDisruption.State state = cached.state();
+        long ageSeconds = cached.age().toSeconds();
+        Notice notice;
+        if (state instanceof CachedDisruption.State.Present present) {
+            notice = describe(present.stored().disruption());
+        } else if (state instanceof CachedDisruption.State.Unsupported unsupported) {
+            notice = Notice.of("A member may be down for maintenance.").withDetail(unsupported.reason());
+        } else if (cached.failure().isEmpty() || cached.age().compareTo(staleAfter) <= 0) {
+            // Tolerate a brief read failure: it is retried immediately, and member health is reported separately.
             return Optional.empty();
+        } else {
+            notice = Notice.of("Cannot determine whether a member is down for maintenance.");
         }
-        String lastKnown =
-                content instanceof CachedDisruption.State.Absent ? "there was no record " + ago + ", and now " : "";
-        return Optional.of("It is not known whether a member is down on purpose: " + lastKnown
-                + cached.failure().get() + ".");
+        if (cached.failure().isPresent()) {
+            notice = notice.withDetail(cached.failure().get());
+            if (!(state instanceof CachedDisruption.State.NeverRead)) {
+                notice = notice.withDetail(
+                        state instanceof CachedDisruption.State.Absent
+                                ? "There was no disruption record " + ageSeconds + " s ago."
+                                : "The disruption record was last read " + ageSeconds + " s ago.");
+            }
+        }
+        return Optional.of(notice.text());
     }
 
-    private static String describe(Disruption disruption) {
-        String on = " on " + disruption.host();
-        String next = disruption.keepsMemberDown()
-                ? "start it again" + on + " with: etcd-agentctl start"
-                : "its agent is " + activity(disruption.kind()) + "; see: etcd-agentctl status" + on;
-        return disruption.describe() + "; no other member is stopped until it is healthy again; " + next;
+    private static Notice describe(Disruption disruption) {
+        Notice notice = Notice.of(disruption.describe() + ".")
+                .withDetail("Other restarts are blocked until the member is healthy again.");
+        if (disruption.keepsMemberDown()) {
+            return notice.withNext("To start it, run on " + disruption.host(), "etcd-agentctl start");
+        }
+        return notice.withDetail(describeActivity(disruption.kind()))
+                .withNext("For details, run on " + disruption.host(), "etcd-agentctl status");
     }
 
-    private static String activity(OperationKind kind) {
+    private static String describeActivity(OperationKind kind) {
         return switch (kind) {
-            case RESTART -> "restarting it";
-            case STOP, START -> "stopping or starting it";
-            case REBOOT_LOCK -> "waiting for its host to reboot";
-            case RECOVER, REBUILD -> "replacing it with a new member";
-            case CLEAR_ALARM -> "clearing the alarm NOSPACE";
-            case DEFRAGMENT -> "defragmenting it, or waiting until it is healthy";
+            case RESTART -> "A restart is in progress.";
+            case STOP, START -> "A stop or start is in progress.";
+            case REBOOT_LOCK -> "The agent is waiting for the host to reboot.";
+            case RECOVER, REBUILD -> "The member is being replaced.";
+            case CLEAR_ALARM -> "The NOSPACE alarm is being cleared.";
+            case DEFRAGMENT -> "A defragmentation is in progress or being verified.";
         };
     }
 }

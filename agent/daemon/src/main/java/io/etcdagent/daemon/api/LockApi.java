@@ -24,6 +24,7 @@ import io.etcdagent.protocol.AlarmsView.AlarmView;
 import io.etcdagent.protocol.LockView;
 import io.etcdagent.protocol.LockView.DisruptionView;
 import io.etcdagent.protocol.LockView.HolderView;
+import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.UnlockRequest;
 import java.time.Duration;
 import java.util.List;
@@ -111,7 +112,7 @@ public final class LockApi implements AgentApi.Locks {
                     caller.name(),
                     request.force());
         } catch (RequestRefusedException e) {
-            throw ProblemType.CONFLICT.toException(e.words());
+            throw ProblemType.CONFLICT.toException(e.notice(), e);
         } catch (CoordinationException e) {
             throw quorumUnavailable(e);
         }
@@ -136,7 +137,10 @@ public final class LockApi implements AgentApi.Locks {
                     alarms.stream().map(alarm -> toView(alarm, memberList)).toList());
         } catch (EtcdException e) {
             throw ProblemType.UNAVAILABLE.toException(
-                    "Cannot read the alarms: " + e.getMessage() + ". To check the cluster: etcd-agentctl health");
+                    Notice.of("Cannot read the alarms.")
+                            .withDetail(e.getMessage())
+                            .withNext(HealthApi.CHECK_HEALTH),
+                    e);
         }
     }
 
@@ -153,7 +157,9 @@ public final class LockApi implements AgentApi.Locks {
                         id,
                         name,
                         alarm.kind(),
-                        "The database has reached its quota. Until all NOSPACE alarms are cleared, the cluster rejects puts and new leases, so the restart lock is unavailable. Reads and deletes still work, and no data was lost.",
+                        "The database has reached its quota. Until all NOSPACE alarms are cleared, the cluster"
+                                + " rejects puts and new leases, so the restart lock is unavailable. Reads and"
+                                + " deletes still work, and no data was lost.",
                         "Delete unneeded keys, then run: etcd-agentctl alarms clear --dry-run");
             case "CORRUPT" ->
                 new AlarmView(
@@ -162,14 +168,16 @@ public final class LockApi implements AgentApi.Locks {
                         alarm.kind(),
                         "The member's data is inconsistent with the other members, so the cluster rejects writes.",
                         "Do not disarm the alarm. Replace the corrupt member. To identify it: etcd-agentctl health");
-            default -> new AlarmView(id, name, alarm.kind(), "Unrecognized alarm type.", "See: etcdctl alarm list");
+            default ->
+                new AlarmView(id, name, alarm.kind(), "Unrecognized alarm type.", "For details: etcdctl alarm list");
         };
     }
 
     /** Translates a failure to read the coordination state. */
     static ApiException quorumUnavailable(CoordinationException failure) {
-        return ProblemType.UNAVAILABLE.toException(
-                failure.getMessage()
-                        + ". The lock, the disruption record and rollouts require a quorum. To check the cluster: etcd-agentctl health");
+        Notice notice = Notice.of("Cannot access the restart lock, the disruption record or rollouts without a quorum.")
+                .withDetail(failure.getMessage())
+                .withNext(HealthApi.CHECK_HEALTH);
+        return ProblemType.UNAVAILABLE.toException(notice, failure);
     }
 }

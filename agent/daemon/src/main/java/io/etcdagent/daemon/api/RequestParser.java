@@ -80,9 +80,7 @@ final class RequestParser {
                 version == null || VERSION.matcher(version).matches(),
                 "\"ifVersionOlderThan\" must be an etcd version, such as 3.5.0.");
         List<String> members = rollout.members();
-        require(
-                members == null || !members.isEmpty(),
-                "\"members\" must not be empty. Omit it to select all voters.");
+        require(members == null || !members.isEmpty(), "\"members\" must not be empty. Omit it to select all voters.");
         return rollout;
     }
 

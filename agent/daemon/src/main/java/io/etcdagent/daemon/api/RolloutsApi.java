@@ -9,6 +9,7 @@ import io.etcdagent.daemon.operation.IdempotencyKey;
 import io.etcdagent.daemon.operation.RequestRefusedException;
 import io.etcdagent.daemon.rollout.Rollouts;
 import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.RolloutChangeRequest;
 import io.etcdagent.protocol.RolloutRequest;
 import io.etcdagent.protocol.RolloutState;
@@ -79,7 +80,8 @@ public final class RolloutsApi implements AgentApi.Rollouts {
     /** Maps a rollout in an unsupported format to a conflict, and any other failure to a missing quorum. */
     private static ApiException toApiException(CoordinationException failure) {
         return failure instanceof CoordinationException.UnsupportedFormatException
-                ? ProblemType.CONFLICT.toException(failure.getMessage())
+                ? ProblemType.CONFLICT.toException(
+                        Notice.of("Cannot read the rollout.").withDetail(failure.getMessage()), failure)
                 : LockApi.quorumUnavailable(failure);
     }
 

@@ -121,8 +121,8 @@ public final class DataReader {
 
         private static final long serialVersionUID = 1;
 
-private TooManyReadsException(String message) {
-super(message);
+        private TooManyReadsException(String message) {
+            super(message);
         }
     }
 
@@ -188,10 +188,12 @@ super(message);
     }
 
     /** Writes the tables largest first, each followed by its children. */
-    void tables(TablesQuery query, Output output) throws EtcdException, ClientDisconnectedException, TooManyReadsException {
+    void tables(TablesQuery query, Output output)
+            throws EtcdException, ClientDisconnectedException, TooManyReadsException {
         scan(prefixRange(query.prefix(), query.revision(), query.stale(), false), output, (keys, lines) -> {
             PrefixSizes prefixSizes = new PrefixSizes(query.prefix(), query.depth(), MAX_TABLES_BYTES);
-            keys.scan((key, hasValue) -> prefixSizes.add(key.key(), (long) key.key().length + key.value().size(), key.modRevision()));
+            keys.scan((key, hasValue) -> prefixSizes.add(
+                    key.key(), (long) key.key().length + key.value().size(), key.modRevision()));
             List<PrefixSizes.Size> tables = prefixSizes.finish();
             for (PrefixSizes.Size table : tables) {
                 lines.writeLine(InspectLine.of(new TableView(
@@ -253,8 +255,8 @@ super(message);
             for (LeaseId lease : leases) {
                 try {
                     if (stale) {
-                        lines.writeLine(InspectLine.of(
-                                new LeaseView(lease.hex(), null, null, null, "details are only available from the leader")));
+                        lines.writeLine(InspectLine.of(new LeaseView(
+                                lease.hex(), null, null, null, "details are only available from the leader")));
                     } else {
                         write(member.lease(lease, CALL_TIMEOUT), lines);
                     }
@@ -336,7 +338,10 @@ super(message);
     private void runWithPermit(Semaphore permits, ReadTask task)
             throws EtcdException, ClientDisconnectedException, TooManyReadsException {
         if (!permits.tryAcquire()) {
-            throw new TooManyReadsException(permits == watchPermits ? "Too many open watches (limit: " + MAX_WATCHES + ")." : "Too many concurrent data reads (limit: " + MAX_READS + ").");
+            throw new TooManyReadsException(
+                    permits == watchPermits
+                            ? "Too many open watches (limit: " + MAX_WATCHES + ")."
+                            : "Too many concurrent data reads (limit: " + MAX_READS + ").");
         }
         try {
             task.run();

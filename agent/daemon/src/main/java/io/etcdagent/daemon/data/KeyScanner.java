@@ -1,7 +1,5 @@
 package io.etcdagent.daemon.data;
 
-import java.util.Objects;
-import org.jspecify.annotations.Nullable;
 import io.etcdagent.daemon.etcd.EtcdConnection;
 import io.etcdagent.daemon.etcd.EtcdConnection.PageRequest;
 import io.etcdagent.daemon.etcd.EtcdException;
@@ -9,9 +7,11 @@ import io.etcdagent.daemon.etcd.KeyEntry;
 import io.etcdagent.daemon.etcd.KeyPage;
 import io.etcdagent.protocol.InspectLine.InspectHeader;
 import java.time.Duration;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.FutureTask;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Reads a key range from one member in pages, all at the revision of the first page. At most two pages are in memory at
@@ -45,7 +45,7 @@ final class KeyScanner {
     private final Output output;
     private final PagePlanner planner;
     private final int maxPageBytes;
-    private @NullablePage page;
+    private @Nullable Page page;
     private long revision;
 
     private record Page(KeyPage keys, boolean hasValues) {}
@@ -70,7 +70,7 @@ final class KeyScanner {
             throws EtcdException {
         KeyScanner scanner = new KeyScanner(member, range, sizes, output);
         Page first = scanner.read(range.revision(), range.serializable(), timeout);
-        scanner.page =first;
+        scanner.page = first;
         scanner.revision = range.revision() == 0 ? first.keys().revision() : range.revision();
         return scanner;
     }
@@ -101,7 +101,7 @@ final class KeyScanner {
             }
             // No-op if the prefetch thread has already started the task.
             nextPage.run();
-            page =await(nextPage);
+            page = await(nextPage);
         }
     }
 
@@ -166,8 +166,7 @@ final class KeyScanner {
                 if (!hasValues) {
                     throw new EtcdException(
                             EtcdException.Kind.REFUSED,
-                            member.endpoint() + ": a key exceeds the limit of " + maxPageBytes
-                                    + " bytes");
+                            member.endpoint() + ": a key exceeds the limit of " + maxPageBytes + " bytes");
                 }
                 hasValues = false;
             }

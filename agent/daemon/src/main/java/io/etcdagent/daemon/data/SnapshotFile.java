@@ -68,8 +68,7 @@ public final class SnapshotFile {
     VerifiedSnapshot take(EtcdConnection member, Duration timeout, Duration idleTimeout, Runnable onProgress)
             throws SnapshotException {
         if (Files.exists(path, LinkOption.NOFOLLOW_LINKS)) {
-            throw new SnapshotException("cannot save the snapshot: " + path
-                    + " already exists");
+            throw new SnapshotException("cannot save the snapshot: " + path + " already exists");
         }
         Path partFile = directory.resolve(path.getFileName() + ".part");
         try {
@@ -90,13 +89,13 @@ public final class SnapshotFile {
             throw new SnapshotException(
                     "the snapshot of " + member.endpoint() + " is invalid and was deleted: " + e.getMessage(), e);
         } catch (IOException e) {
-            throw new SnapshotException(
-                    "cannot write the snapshot to " + partFile + ": " + e.getMessage(), e);
+            throw new SnapshotException("cannot write the snapshot to " + partFile + ": " + e.getMessage(), e);
         }
     }
 
     /** Downloads and fsyncs the snapshot, and returns its SHA-256. */
-    private String download(EtcdConnection member, Path partFile, Duration timeout, Duration idleTimeout, Runnable onProgress)
+    private String download(
+            EtcdConnection member, Path partFile, Duration timeout, Duration idleTimeout, Runnable onProgress)
             throws EtcdException, IOException, SnapshotException {
         try (FileChannel channel = FileChannel.open(
                 partFile,
@@ -116,10 +115,11 @@ public final class SnapshotFile {
             long pages = database.meta().highWater();
             int pageSize = database.meta().pageSize();
             if (database.validMetas().size() < 2 || bytes % pageSize != 0 || pages > bytes / pageSize) {
-                throw new SnapshotException("inconsistent database file: " + bytes + " bytes, but the meta page lists " + pages
-                        + " pages of " + pageSize + " bytes ("
-                        + database.validMetas().size()
-                        + " of 2 meta pages valid)");
+                throw new SnapshotException(
+                        "inconsistent database file: " + bytes + " bytes, but the meta page lists " + pages
+                                + " pages of " + pageSize + " bytes ("
+                                + database.validMetas().size()
+                                + " of 2 meta pages valid)");
             }
         } catch (CorruptionException e) {
             throw new SnapshotException(e.corruption().problem(), e);
@@ -163,8 +163,8 @@ public final class SnapshotFile {
         private void checkFreeSpace() throws IOException {
             long free = Files.getFileStore(directory).getUsableSpace();
             if (free < databaseBytes + MIN_FREE_BYTES) {
-                throw new IOException("not enough disk space: the snapshot needs " + databaseBytes + " bytes, and " + directory + " has " + free
-                        + " bytes free. Free up space or use another disk");
+                throw new IOException("not enough disk space: the snapshot needs " + databaseBytes + " bytes, and "
+                        + directory + " has " + free + " bytes free. Free up space or use another disk");
             }
         }
 
@@ -174,8 +174,8 @@ public final class SnapshotFile {
                 throw new SnapshotException("no data was received");
             }
             if (receivedBytes != databaseBytes + SnapshotChecksum.BYTES) {
-                throw new SnapshotException("received " + receivedBytes + " bytes, expected " + databaseBytes + " plus a "
-                        + SnapshotChecksum.BYTES + "-byte checksum");
+                throw new SnapshotException("received " + receivedBytes + " bytes, expected " + databaseBytes
+                        + " plus a " + SnapshotChecksum.BYTES + "-byte checksum");
             }
             Optional<String> mismatch = checksum.mismatch();
             if (mismatch.isPresent()) {

@@ -1,6 +1,7 @@
 package io.etcdagent.daemon.http;
 
 import io.etcdagent.protocol.Problem;
+import org.jspecify.annotations.Nullable;
 
 /** Thrown when a request is refused or fails. The problem document becomes the response. */
 public final class ApiException extends Exception {
@@ -10,7 +11,11 @@ public final class ApiException extends Exception {
     private final transient Problem problem;
 
     public ApiException(Problem problem) {
-        super(problem.title() + ": " + problem.detail());
+        this(problem, null);
+    }
+
+    public ApiException(Problem problem, @Nullable Throwable cause) {
+        super(problem.title() + ": " + problem.detail(), cause);
         this.problem = problem;
     }
 

@@ -101,7 +101,6 @@ public final class HttpServer implements AutoCloseable {
             return new Limits(128, 32, 8, 1, 2, Timeouts.DEFAULT);
         }
 
-
         Limits withMaxConnections(int max) {
             return new Limits(max, max, maxStreamsPerClient, maxUnboundedBodies, maxBoundedBodies, timeouts);
         }
@@ -229,7 +228,9 @@ public final class HttpServer implements AutoCloseable {
                 handler -> handler.belongsTo(caller) && handler.isStreaming(response -> true));
         checkLimit(MAX_STREAMS, "open streams", handler -> handler.isStreaming(response -> true));
         if (isBounded(stream)) {
-            checkLimit(limits.maxBoundedBodies(), "concurrent data reads",
+            checkLimit(
+                    limits.maxBoundedBodies(),
+                    "concurrent data reads",
                     handler -> handler.isStreaming(HttpServer::isBounded));
         }
     }

@@ -55,7 +55,7 @@ public enum ProblemType implements WireEnum {
         return Problem.of(uri(), title, status, detail, List.copyOf(gates));
     }
 
-    /** Returns a problem that carries the notice, and has its text as the detail. */
+    /** Returns a problem that carries the notice and uses its text as the detail. */
     public Problem toProblem(Notice notice, List<GateView> failedGates, Optional<ConflictView> conflict) {
         return new Problem(
                 uri(),
@@ -69,5 +69,9 @@ public enum ProblemType implements WireEnum {
 
     public ApiException toException(String detail) {
         return new ApiException(toProblem(detail));
+    }
+
+    public ApiException toException(Notice notice, Throwable cause) {
+        return new ApiException(toProblem(notice, List.of(), Optional.empty()), cause);
     }
 }

@@ -117,7 +117,8 @@ final class RequestHandler extends ChannelInboundHandlerAdapter {
                 // The client will not send the body, so the decoder must expect a new request.
                 ctx.pipeline().fireUserEventTriggered(HttpExpectationFailedEvent.INSTANCE);
             }
-            ctx.fireChannelRead(ProblemType.BODY_TOO_LARGE.toProblem("The limit is " + maxContentLength() + " bytes."));
+            ctx.fireChannelRead(ProblemType.BODY_TOO_LARGE.toProblem(
+                    "The request body exceeds the limit of " + maxContentLength() + " bytes."));
         }
     }
 

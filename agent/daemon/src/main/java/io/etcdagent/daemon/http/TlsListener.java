@@ -55,7 +55,7 @@ public final class TlsListener implements AutoCloseable {
     private static final Logger log = LoggerFactory.getLogger(TlsListener.class);
 
     private static final String FORBIDDEN_HINT =
-"Roles are assigned by ETCD_AGENT_REMOTE_OBSERVE, _INSPECT and _OPERATE in /etc/default/etcd-agent on the agent's host.";
+            "Roles are assigned by ETCD_AGENT_REMOTE_OBSERVE, _INSPECT and _OPERATE in /etc/default/etcd-agent on the agent's host.";
     private static final int WORKER_THREADS = 2;
     private static final Duration POLL_INTERVAL = Duration.ofMillis(500);
 
@@ -90,8 +90,7 @@ public final class TlsListener implements AutoCloseable {
 
     private @Nullable Channel listener;
 
-
-    private volatile @NullableString bindError;
+    private volatile @Nullable String bindError;
 
     /**
      * The listener's PEM files.
@@ -156,18 +155,16 @@ public final class TlsListener implements AutoCloseable {
         this.limits = limits;
         this.address = NetUtil.toSocketAddressString(settings.address());
         this.files = new FileReloader<>(
-                "TLS listener files",
-                settings.files().all(),
-                () -> ServerTls.read(settings.files()),
-                log,
-                time::nanos);
+                "TLS listener files", settings.files().all(), () -> ServerTls.read(settings.files()), log, time::nanos);
         this.time = time;
         this.pollLoop = new Loop("remote-checks", this::poll, time);
         this.eventLoops = new MultiThreadIoEventLoopGroup(
                 1, new DefaultThreadFactory("remote-io", true), EpollIoHandler.newFactory());
         // Each connection has at most one request in flight, so the queues cannot overflow.
-        this.operatorPool = HttpServer.newWorkerPool(WORKER_THREADS, limits.http().maxConnections(), "remote-worker");
-        this.observerPool = HttpServer.newWorkerPool(WORKER_THREADS, limits.http().maxConnections(), "remote-observer");
+        this.operatorPool =
+                HttpServer.newWorkerPool(WORKER_THREADS, limits.http().maxConnections(), "remote-worker");
+        this.observerPool =
+                HttpServer.newWorkerPool(WORKER_THREADS, limits.http().maxConnections(), "remote-observer");
         this.handshakeExecutor = Executors.newSingleThreadExecutor(new DefaultThreadFactory("remote-tls", true));
         Router router = new Router(routes, FORBIDDEN_HINT, new AuditLog(System::nanoTime));
         this.server = new HttpServer(
@@ -213,10 +210,11 @@ public final class TlsListener implements AutoCloseable {
             return;
         }
         String error = "The TLS listener cannot bind to " + address + ": "
-                + bindFuture.cause().getMessage() + ". The agent keeps retrying. To find the process using the port: ss -ltnp 'sport = :"
+                + bindFuture.cause().getMessage()
+                + ". The agent keeps retrying. To find the process using the port: ss -ltnp 'sport = :"
                 + settings.address().getPort() + "'.";
-if (!error.equals(bindError)) {
-bindError = error;
+        if (!error.equals(bindError)) {
+            bindError = error;
             log.warn("{}", error);
         }
     }
@@ -387,11 +385,11 @@ bindError = error;
     public Optional<String> error() {
         return files.error()
                 .map(error -> files.latest().isPresent()
-                        ? "The TLS listener is still using its previous files because the new ones are invalid: " + error
-                                + "."
+                        ? "The TLS listener is still using its previous files because the new ones are invalid: "
+                                + error + "."
                         : "The TLS listener on " + address + " is not open because its files are invalid: " + error
                                 + ".")
-                .or(() -> Optional.ofNullable( bindError));
+                .or(() -> Optional.ofNullable(bindError));
     }
 
     /** Waits a few seconds for in-flight responses, ends all streams and closes all connections. Idempotent. */

@@ -127,7 +127,7 @@ public final class UnixListener implements AutoCloseable {
             throw new IOException(
                     "Cannot open the control socket " + socket + ": "
                             + bindFuture.cause().getMessage(),
-                    binding.cause());
+                    bindFuture.cause());
         }
         UnixListener unixListener = new UnixListener(path, bindFuture.channel(), operatorServer, observerServer);
         try {

@@ -16,16 +16,16 @@ class DisruptionInHealthTest {
 
     private static final Duration STALE_AFTER = Duration.ofSeconds(20);
     private static final String DETAILS =
-            " on purpose since 2026-11-23T03:00:00Z, phase stop, requested by uid 0: a new"
-                    + " disk (operation op-1); no other member is stopped until it is healthy again; ";
+            " on purpose since 2026-11-23T03:00:00Z, phase stop, requested by uid 0: a new disk (operation op-1)."
+                    + " Other restarts are blocked until the member is healthy again. ";
 
-    private static Optional<String> reason(State content, Duration age, String... failure) {
+    private static Optional<String> reason(State state, Duration age, String... failure) {
         return HealthApi.disruptionReason(
-                new CachedDisruption(content, age, List.of(failure).stream().findFirst()), STALE_AFTER);
+                new CachedDisruption(state, age, List.of(failure).stream().findFirst()), STALE_AFTER);
     }
 
-    private static void assertReason(String expected, State content, Duration age, String... failure) {
-        assertEquals(Optional.of(expected), reason(content, age, failure));
+    private static void assertReason(String expected, State state, Duration age, String... failure) {
+        assertEquals(Optional.of(expected), reason(state, age, failure));
     }
 
     private static State present(OperationKind kind) {
@@ -36,18 +36,17 @@ class DisruptionInHealthTest {
     @Test
     void disruptionReason_recordPresent_namesCauseAndNextStep() {
         assertReason(
-                "node2 (c029) on host2 has been kept down" + DETAILS
-                        + "start it again on host2 with: etcd-agentctl start.",
+                "node2 (c029) on host2 has been kept down" + DETAILS + "To start it, run on host2: etcd-agentctl start",
                 present(OperationKind.STOP),
                 Duration.ZERO);
         assertReason(
                 "node2 (c029) on host2 may have been down" + DETAILS
-                        + "its agent is restarting it; see: etcd-agentctl status on host2.",
+                        + "A restart is in progress. For details, run on host2: etcd-agentctl status",
                 present(OperationKind.RESTART),
                 Duration.ZERO);
         assertReason(
-                "A member may be down on purpose: it has version 2.",
-                new State.Unsupported("it has version 2"),
+                "A member may be down for maintenance. Unsupported version 2.",
+                new State.Unsupported("Unsupported version 2"),
                 Duration.ZERO);
     }
 
@@ -55,25 +54,26 @@ class DisruptionInHealthTest {
     void disruptionReason_readFailed_reportsAge() {
         assertReason(
                 "node2 (c029) on host2 has been kept down" + DETAILS
-                        + "start it again on host2 with: etcd-agentctl start (as of 90 s ago; now it timed out).",
+                        + "Read timed out. The disruption record was last read 90 s ago."
+                        + " To start it, run on host2: etcd-agentctl start",
                 present(OperationKind.STOP),
                 Duration.ofSeconds(90),
-                "it timed out");
+                "Read timed out");
     }
 
     @Test
     void disruptionReason_noRecord_reportsOnlyProlongedFailure() {
-        assertEquals(Optional.empty(), reason(new State.Absent(), STALE_AFTER, "it timed out"));
+        assertEquals(Optional.empty(), reason(new State.Absent(), STALE_AFTER, "Read timed out"));
         assertReason(
-                "It is not known whether a member is down on purpose: there was no record 21 s ago, and now it timed"
-                        + " out.",
+                "Cannot determine whether a member is down for maintenance. Read timed out."
+                        + " There was no disruption record 21 s ago.",
                 new State.Absent(),
                 STALE_AFTER.plusSeconds(1),
-                "it timed out");
+                "Read timed out");
         assertReason(
-                "It is not known whether a member is down on purpose: it timed out.",
+                "Cannot determine whether a member is down for maintenance. Read timed out.",
                 new State.NeverRead(),
                 STALE_AFTER.plusSeconds(1),
-                "it timed out");
+                "Read timed out");
     }
 }
