@@ -104,7 +104,7 @@ final class DataApiIT {
             String listError = expectProblem(() -> KeyListing.fetch(
                             agent, KeyListing.prefixQuery("/gone").revision(oldestRevision - 1)))
                     .detail();
-            assertTrue(listError.contains("with revision " + oldestRevision + " (the oldest)"), listError);
+            assertTrue(listError.contains("with revision " + oldestRevision + " or later"), listError);
             String watchError = expectProblem(() -> {
                         try (DataStream watch = agent.client()
                                 .watch(KeyListing.prefixQuery("/gone").revision(oldestRevision - 1), TIMEOUT)) {

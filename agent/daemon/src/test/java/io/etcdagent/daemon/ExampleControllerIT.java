@@ -137,7 +137,7 @@ final class ExampleControllerIT {
         ProcessResult result = awaitExit(program, "run-1");
 
         assertEquals(0, result.status(), result.out() + result.err());
-        assertTrue(result.out().endsWith("all rolled: first, second\n"), result.out());
+        assertTrue(result.out().endsWith("all clusters restarted: first, second\n"), result.out());
         List<Long> restartedPids = new ArrayList<>(pids(first));
         restartedPids.addAll(pids(second));
         for (int i = 0; i < initialPids.size(); i++) {
@@ -169,7 +169,7 @@ final class ExampleControllerIT {
         first.get(0).client().abortRollout(new RolloutChangeRequest(null, "cleanup"));
 
         assertEquals(3, result.status(), result.out() + result.err());
-        assertTrue(result.out().contains("in the way: restart "), result.out());
+        assertTrue(result.out().contains("conflict: restart "), result.out());
         assertEquals(
                 id,
                 second.get(0).client().rollouts().rollouts().stream()
@@ -184,7 +184,7 @@ final class ExampleControllerIT {
         IssuedCertificate observer = authority.issue(AgentsSetup.OBSERVER, List.of("DNS:observer.example"));
         ProcessResult observerResult = awaitExit(startController("run-3", observer, authority.ca()), "run-3");
         assertEquals(1, observerResult.status(), observerResult.out() + observerResult.err());
-        assertTrue(observerResult.err().contains("Your role may not do this"), observerResult.err());
+        assertTrue(observerResult.err().contains("requires the role operate"), observerResult.err());
 
         TestCertificates otherCa = TestCertificates.create(directory.resolve("other"));
         IssuedCertificate untrustedCertificate = otherCa.issue(AgentsSetup.OPERATOR, List.of("DNS:controller.example"));
@@ -194,7 +194,8 @@ final class ExampleControllerIT {
         ProcessResult untrustedServerResult = awaitExit(startController("run-5", operator, otherCa.ca()), "run-5");
         assertEquals(2, untrustedServerResult.status(), untrustedServerResult.out() + untrustedServerResult.err());
         assertTrue(
-                untrustedServerResult.err().contains("its certificate is not accepted"), untrustedServerResult.err());
+                untrustedServerResult.err().contains("server or client certificate rejected"),
+                untrustedServerResult.err());
         assertFalse(untrustedServerResult.err().contains("Traceback"), untrustedServerResult.err());
         assertFalse(untrustedClientResult.err().contains("Traceback"), untrustedClientResult.err());
     }

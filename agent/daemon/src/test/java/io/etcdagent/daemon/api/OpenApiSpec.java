@@ -130,26 +130,26 @@ public final class OpenApiSpec {
      * Asserts that the status, media type and body of a response match the specification. The body is parsed into the
      * protocol record, which {@link OpenApiTest} compares with the schema.
      */
-    void assertMatches(String route, Curl.Result answer) {
+    void assertMatches(String route, Curl.Result actual) {
         Node responses = operation(route).get("responses");
-        String status = Integer.toString(answer.status());
+        String status = Integer.toString(actual.status());
         Node response =
                 responses.get(responses.has(status) ? status : "default").resolve(document);
-        String type = answer.header("content-type").split(";", 2)[0];
+        String type = actual.header("content-type").split(";", 2)[0];
         assertTrue(
                 response.get("content").has(type),
-                () -> route + " returned " + status + " with undocumented type " + type + ": " + answer.body());
+                () -> route + " returned " + status + " with undocumented type " + type + ": " + actual.body());
         if (response.has("headers")) {
             response.get("headers")
                     .keys()
                     .forEach(name -> assertFalse(
-                            answer.header(name.toLowerCase(Locale.ROOT)).isEmpty(),
+                            actual.header(name.toLowerCase(Locale.ROOT)).isEmpty(),
                             () -> route + " response lacks header " + name));
         }
         if (type.endsWith("json")) {
             String schema =
                     response.get("content").get(type).get("schema").get("$ref").text();
-            answer.body()
+            actual.body()
                     .lines()
                     .filter(line -> !line.isEmpty())
                     .forEach(line -> assertParses(line, schema.substring(schema.lastIndexOf('/') + 1), route));

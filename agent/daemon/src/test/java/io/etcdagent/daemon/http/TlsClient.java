@@ -91,9 +91,9 @@ public final class TlsClient implements Closeable {
                 throw new IOException("connection closed while waiting for \"" + text + "\", received: " + received);
             }
         }
-        String all = received.toString();
+        String result = received.toString();
         received.setLength(0);
-        return all;
+        return result;
     }
 
     /** Reads until the connection is closed or reset, and returns everything received since the previous call. */

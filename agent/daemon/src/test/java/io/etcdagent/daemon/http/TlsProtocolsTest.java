@@ -20,7 +20,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** Runs the basic checks of a TLS scanner, using openssl to offer weak protocols and ciphers. */
-class TlsScanTest {
+class TlsProtocolsTest {
 
     /** Without this, openssl refuses to offer weak options. */
     private static final String ALLOW_WEAK = ":@SECLEVEL=0";

@@ -23,7 +23,7 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 
 /** Tests the unauthenticated loopback port for metrics. */
-class MetricsServerTest {
+class LoopbackListenerTest {
 
     private static final int TIMEOUT_MILLIS = 60_000;
 

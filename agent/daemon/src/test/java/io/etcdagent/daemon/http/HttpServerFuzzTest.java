@@ -31,7 +31,7 @@ import org.junit.jupiter.api.Timeout;
  * stack is production code except for the API behind the routes, which is faked for speed.
  */
 @Timeout(600)
-final class AnyBytesTest {
+final class HttpServerFuzzTest {
 
     /** Matches a complete status line, so that one quoted in an error message is not counted. */
     private static final Pattern STATUS = Pattern.compile("HTTP/1\\.1 ([0-9]{3}) [^\r\n]*\r\n");
@@ -91,7 +91,7 @@ final class AnyBytesTest {
     @Tag("long")
     void arbitraryBytes_causeNoInternalError(byte[] input) {
         // Use a new instance for each input, because the fake API records every request.
-        AnyBytesTest fresh = new AnyBytesTest();
+        HttpServerFuzzTest fresh = new HttpServerFuzzTest();
         fresh.serve(input);
         assertEquals(1, fresh.serve(request("GET", "/livez", List.of(), "").getBytes(StandardCharsets.UTF_8)));
     }

@@ -17,7 +17,7 @@ import java.util.concurrent.CountDownLatch;
 import org.junit.jupiter.api.Test;
 
 /** Tests authorization by role. */
-class RolesTest {
+class AuthorizationTest {
 
     /**
      * Calls every route with every role, using stubs that record whether they were reached. OpenApiTest checks the

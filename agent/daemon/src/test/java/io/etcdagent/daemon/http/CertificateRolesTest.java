@@ -1,6 +1,8 @@
 package io.etcdagent.daemon.http;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.tls.CertificateNames.Kind;
 import io.etcdagent.protocol.tls.PemFile;
@@ -15,7 +17,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Tests how certificate names are matched. The name syntax is covered by the configuration tests. */
-class RemoteNameTest {
+class CertificateRolesTest {
 
     @TempDir
     private static Path directory;

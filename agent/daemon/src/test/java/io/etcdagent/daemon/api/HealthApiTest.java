@@ -12,7 +12,7 @@ import java.util.List;
 import java.util.Optional;
 import org.junit.jupiter.api.Test;
 
-class DisruptionInHealthTest {
+class HealthApiTest {
 
     private static final Duration STALE_AFTER = Duration.ofSeconds(20);
     private static final String DETAILS =

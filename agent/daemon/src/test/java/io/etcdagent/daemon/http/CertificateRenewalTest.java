@@ -28,7 +28,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Tests certificates and CAs that change, expire or become invalid while the listener is running. */
-class RemoteRenewalTest {
+class CertificateRenewalTest {
 
     private static final String EVENTS = TlsClient.get("/v1/operations/5f3a/events");
     private static final String LIVEZ = TlsClient.get("/livez");

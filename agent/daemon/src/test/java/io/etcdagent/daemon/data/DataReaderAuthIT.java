@@ -26,7 +26,7 @@ import org.junit.jupiter.api.function.Executable;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Tests reads from an etcd that has authentication enabled. */
-class DataReaderByUserIT {
+class DataReaderAuthIT {
 
     @TempDir
     private static Path directory;

@@ -13,7 +13,7 @@ import org.junit.jupiter.api.extension.ExtendWith;
 
 /** Checks the responses of a real agent against the OpenAPI specification. */
 @ExtendWith(SharedClusterExtension.class)
-final class DescribedAgentIT {
+final class OpenApiIT {
 
     /** Skipped, because the response never ends. */
     private static final String WATCH_ROUTE = "GET /v1/watch";

@@ -10,7 +10,7 @@ import java.util.ArrayList;
 import java.util.List;
 import org.junit.jupiter.api.Test;
 
-final class FollowedRolloutTest {
+final class RolloutSubscriptionTest {
 
     private final List<String> events = new ArrayList<>();
 

@@ -34,7 +34,7 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
 /** Tests the routes with curl as the client. */
-class RoutesByCurlTest {
+class AgentRoutesTest {
 
     private static final String HOST = "http://localhost";
     private static final String JSON = "Content-Type: application/json";

@@ -29,7 +29,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Tests the resource limits of the TLS listener. */
-class RemoteLimitsTest {
+class TlsListenerLimitsTest {
 
     private static final String WATCH = TlsClient.get("/v1/watch?prefix=a");
     private static final String EVENTS = TlsClient.get("/v1/operations/5f3a/events");

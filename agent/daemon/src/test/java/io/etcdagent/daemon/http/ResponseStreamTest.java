@@ -25,7 +25,7 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
 /** Tests event streams and streamed bodies. */
-class StreamsTest {
+class ResponseStreamTest {
 
     private static final String EVENTS = RawClient.get("/v1/operations/5f3a/events");
     private static final String LAST_CHUNK = "\r\n0\r\n\r\n";

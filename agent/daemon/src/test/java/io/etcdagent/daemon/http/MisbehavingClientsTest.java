@@ -25,7 +25,7 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
 /** Tests how the server handles malformed requests and slow or greedy clients. */
-class NastyClientsTest {
+class MisbehavingClientsTest {
 
     private static final String REQUEST_LINE = "GET /livez HTTP/1.1\r\n";
     private static final String REQUEST_WITH_HOST = REQUEST_LINE + "Host: localhost\r\n";

@@ -24,7 +24,7 @@ import org.junit.jupiter.api.io.TempDir;
 
 /** Tests data streams and snapshot downloads. */
 @Timeout(600)
-class DataTest {
+class DataStreamTest {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(60);
     private static final InspectLine HEADER = InspectLine.of(new InspectHeader("c1", "a1", 7, false));

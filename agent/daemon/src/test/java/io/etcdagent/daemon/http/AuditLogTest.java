@@ -14,7 +14,7 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 
 /** Tests the audit lines that reach the logging backend. */
-class AuditTest {
+class AuditLogTest {
 
     private static final String OPERATIONS = "http://localhost/v1/operations";
 
