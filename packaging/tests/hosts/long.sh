@@ -156,14 +156,14 @@ scenario_rollout_pauses_on_hanging_reboot() {
     assert for_each_host install_reboot_hook && assert for_each_host shorten_hook_timeout && assert await_idle_cluster &&
         assert exits_with 0 ctl "$other" rolling-restart -y --reboot --detach --settle 0 --reason 'hanging reboot' &&
         assert await_shutdown "$first" && assert await 150 rollout_is "$other" paused && assert exits_with 0 ctl "$other" rollout &&
-        assert output_contains 'look at the console of that host' || return 1
+        assert output_contains 'Check the console of its host' || return 1
     rm "$(host_root "$first")/var/lib/etcd-agent/operation.json"
     assert host_boot "$first" && assert await 60 hook_result_is_unknown "$other" && assert exits_with 0 ctl "$other" rollout abort &&
         assert for_each_host remove_reboot_hook && assert for_each_host restart_agent_with
 }
 
 shorten_hook_timeout() { restart_agent_with "$1" Environment=ETCD_AGENT_HOOK_TIMEOUT=40; }
-hook_result_is_unknown() { api "$1" /v1/rollouts/current | grep -q 'the result of the step reboot is not known'; }
+hook_result_is_unknown() { api "$1" /v1/rollouts/current | grep -q 'The result of hook reboot is unknown'; }
 
 # unattended-upgrades can reboot several hosts at the same time. The second host must wait while the first is down.
 scenario_reboot_lock_serializes_reboots() {
@@ -187,7 +187,7 @@ scenario_rollout_waits_for_maintenance_window() {
         assert exits_with 0 ctl host1 rollout abort
 }
 
-rollout_waits_for_window() { api "$1" /v1/rollouts/current | grep -q 'waiting for the maintenance window, which opens at'; }
+rollout_waits_for_window() { api "$1" /v1/rollouts/current | grep -q 'Waiting for the maintenance window, which opens at'; }
 
 install_reboot_hook() { expose_boot_id "$1" && on_host "$1" install -m 0755 /usr/share/doc/etcd-agent/examples/reboot /etc/etcd-agent/hooks.d/; }
 remove_reboot_hook() { on_host "$1" rm /etc/etcd-agent/hooks.d/reboot; }

@@ -1492,9 +1492,9 @@ components:
     RolloutPause:
       description: The details of a pause.
       type: object
-      required: [pausedBy, reason, since]
+      required: [reason, since]
       properties:
-        pausedBy: { type: string, description: "The caller, or the agent that detected a failure." }
+        pausedBy: { type: string, description: The caller. Absent if the rollout was paused automatically. }
         reason: { type: string }
         since: { type: string, format: date-time }
 
@@ -1515,6 +1515,7 @@ components:
         kind: { $ref: "#/components/schemas/RolloutKind" }
         state: { $ref: "#/components/schemas/RolloutState" }
         message: { type: string }
+        notice: { $ref: "#/components/schemas/Notice", description: The structured form of the message. }
         reason: { type: string }
         requestedBy: { type: string }
         createdAt: { type: string, format: date-time }
@@ -1557,6 +1558,7 @@ components:
         state: { $ref: "#/components/schemas/RolloutMemberState" }
         phase: { $ref: "#/components/schemas/Phase" }
         message: { type: string, description: "The current activity, the result or, in a dry run, the reason for the member's position." }
+        notice: { $ref: "#/components/schemas/Notice", description: The structured form of the message. }
         startedAt: { type: string, format: date-time }
         endedAt: { type: string, format: date-time }
         gates:

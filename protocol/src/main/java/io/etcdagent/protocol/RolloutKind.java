@@ -6,5 +6,10 @@ public enum RolloutKind implements WireEnum {
     RESTART,
 
     /** See {@link OperationKind#DEFRAGMENT}. */
-    DEFRAGMENT
+    DEFRAGMENT;
+
+    /** Returns the name for the start of a sentence. */
+    public String displayName() {
+        return this == RESTART ? "Rolling restart" : "Rolling defragmentation";
+    }
 }

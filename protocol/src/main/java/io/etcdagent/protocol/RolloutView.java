@@ -15,6 +15,7 @@ import org.jspecify.annotations.Nullable;
  * @param gates for a dry run, the current result of every gate
  * @param members the members in their currently planned order
  * @param revision the etcd revision of the latest change, which is monotonic across agents. 0 for a dry run
+ * @param notice the structured form of the message
  */
 @Json
 public record RolloutView(
@@ -35,7 +36,8 @@ public record RolloutView(
         List<String> notes,
         List<GateView> gates,
         List<RolloutMemberView> members,
-        long revision) {
+        long revision,
+        @Nullable Notice notice) {
 
     /**
      * Returns whether the rollout is finished or paused and no member is in progress. The agents take no action on an
@@ -58,6 +60,7 @@ public record RolloutView(
      * @param gates the gates that are being waited for or that refused the operation
      * @param log for a failed member, the last lines of etcd's log, oldest first
      * @param dbSize the result of a successful defragmentation
+     * @param notice the structured form of the message, once an agent has reported on the member
      */
     @Json
     public record RolloutMemberView(
@@ -70,7 +73,14 @@ public record RolloutView(
             @Nullable String endedAt,
             List<GateView> gates,
             List<String> log,
-            @Nullable DbSizeChange dbSize) {}
+            @Nullable DbSizeChange dbSize,
+            @Nullable Notice notice) {
+
+        public static RolloutMemberView pending(String id, String name, String message) {
+            return new RolloutMemberView(
+                    id, name, RolloutMemberState.PENDING, null, message, null, null, List.of(), List.of(), null, null);
+        }
+    }
 
     /** The state of one member in a rollout. */
     public enum RolloutMemberState implements WireEnum {
@@ -93,10 +103,160 @@ public record RolloutView(
     /**
      * The details of a pause.
      *
-     * @param pausedBy the caller, or the agent that detected a failure
-     * @param reason a one- line reason, or empty if none was given
+     * @param pausedBy the caller, or null if the rollout was paused automatically
+     * @param reason a one-line reason, or empty if none was given
      * @param since the time of the pause, according to the agent that recorded it
      */
     @Json
-    public record RolloutPause(String pausedBy, String reason, String since) {}
+    public record RolloutPause(@Nullable String pausedBy, String reason, String since) {}
+
+    public static Builder builder(String id, RolloutKind kind, String requestedBy, String createdAt) {
+        return new Builder(id, kind, requestedBy, createdAt);
+    }
+
+    public Builder toBuilder() {
+        Builder builder = builder(id, kind, requestedBy, createdAt)
+                .state(state)
+                .reason(reason)
+                .endedAt(endedAt)
+                .hook(hook)
+                .settleMillis(settleMillis)
+                .failureBudget(failureBudget)
+                .ifVersionOlderThan(ifVersionOlderThan)
+                .window(window)
+                .pause(pause)
+                .notes(notes)
+                .gates(gates)
+                .members(members)
+                .revision(revision);
+        builder.message = message;
+        builder.notice = notice;
+        return builder;
+    }
+
+    /** Builds a {@link RolloutView}, which is running by default. */
+    public static final class Builder {
+
+        private final String id;
+        private final RolloutKind kind;
+        private final String requestedBy;
+        private final String createdAt;
+        private String message = "";
+        private @Nullable Notice notice;
+        private RolloutState state = RolloutState.RUNNING;
+        private String reason = "";
+        private @Nullable String endedAt;
+        private @Nullable String hook;
+        private long settleMillis;
+        private int failureBudget;
+        private @Nullable String ifVersionOlderThan;
+        private @Nullable String window;
+        private @Nullable RolloutPause pause;
+        private List<String> notes = List.of();
+        private List<GateView> gates = List.of();
+        private List<RolloutMemberView> members = List.of();
+        private long revision;
+
+        private Builder(String id, RolloutKind kind, String requestedBy, String createdAt) {
+            this.id = id;
+            this.kind = kind;
+            this.requestedBy = requestedBy;
+            this.createdAt = createdAt;
+        }
+
+        /** Sets the notice, and the message to its text. */
+        public Builder notice(Notice notice) {
+            this.notice = notice;
+            this.message = notice.text();
+            return this;
+        }
+
+        public Builder state(RolloutState state) {
+            this.state = state;
+            return this;
+        }
+
+        public Builder reason(String reason) {
+            this.reason = reason;
+            return this;
+        }
+
+        public Builder endedAt(@Nullable String endedAt) {
+            this.endedAt = endedAt;
+            return this;
+        }
+
+        public Builder hook(@Nullable String hook) {
+            this.hook = hook;
+            return this;
+        }
+
+        public Builder settleMillis(long settleMillis) {
+            this.settleMillis = settleMillis;
+            return this;
+        }
+
+        public Builder failureBudget(int failureBudget) {
+            this.failureBudget = failureBudget;
+            return this;
+        }
+
+        public Builder ifVersionOlderThan(@Nullable String ifVersionOlderThan) {
+            this.ifVersionOlderThan = ifVersionOlderThan;
+            return this;
+        }
+
+        public Builder window(@Nullable String window) {
+            this.window = window;
+            return this;
+        }
+
+        public Builder pause(@Nullable RolloutPause pause) {
+            this.pause = pause;
+            return this;
+        }
+
+        public Builder notes(List<String> notes) {
+            this.notes = notes;
+            return this;
+        }
+
+        public Builder gates(List<GateView> gates) {
+            this.gates = gates;
+            return this;
+        }
+
+        public Builder members(List<RolloutMemberView> members) {
+            this.members = members;
+            return this;
+        }
+
+        public Builder revision(long revision) {
+            this.revision = revision;
+            return this;
+        }
+
+        public RolloutView build() {
+            return new RolloutView(
+                    id,
+                    kind,
+                    state,
+                    message,
+                    reason,
+                    requestedBy,
+                    createdAt,
+                    endedAt,
+                    hook,
+                    settleMillis,
+                    failureBudget,
+                    ifVersionOlderThan,
+                    window,
+                    pause,
+                    notes,
+                    gates,
+                    members,
+                    revision,
+                    notice);
+        }
+    }
 }

@@ -210,7 +210,8 @@ final class RolloutScenes {
                 List.of(
                         member(1, RolloutMemberState.RUNNING, Phase.STOP, evil),
                         member(2, RolloutMemberState.FAILED, Phase.STOP, evil, List.of(evil))),
-                0);
+                0,
+                null);
         return Stream.of(
                 scene(
                         "rollout",

@@ -241,7 +241,17 @@ public final class Samples {
             @Nullable DbSizeChange space,
             GateView... gates) {
         return new RolloutMemberView(
-                number + "f", "etcd-" + number, state, phase, message, started, ended, List.of(gates), log, space);
+                number + "f",
+                "etcd-" + number,
+                state,
+                phase,
+                message,
+                started,
+                ended,
+                List.of(gates),
+                log,
+                space,
+                null);
     }
 
     public static RolloutView rollout(RolloutState state, String message, RolloutMemberView... members) {
@@ -293,7 +303,8 @@ public final class Samples {
                 notes,
                 gates,
                 List.of(members),
-                0);
+                0,
+                null);
     }
 
     /** A rollout with all optional fields of its request, and with an end. */
@@ -316,7 +327,8 @@ public final class Samples {
                 List.of(),
                 List.of(),
                 List.of(members),
-                0);
+                0,
+                null);
     }
 
     /** The same rollout under another id. */
@@ -339,6 +351,7 @@ public final class Samples {
                 rollout.notes(),
                 rollout.gates(),
                 rollout.members(),
-                0);
+                0,
+                null);
     }
 }

@@ -87,7 +87,7 @@ final class RolloutControlIT {
         points.disarm();
         RolloutMemberView member =
                 rollout.await("the member is pending again", first, view -> view.state() == RolloutMemberState.PENDING);
-        assertTrue(member.message().contains("had not been stopped yet"), member.message());
+        assertTrue(member.message().contains("Not stopped, because the rollout was"), member.message());
 
         agents.all().forEach(TestAgent::restart);
         agents.awaitHealthy();
@@ -186,7 +186,7 @@ final class RolloutControlIT {
         RolloutView paused = rollout.await(RolloutState.PAUSED);
 
         RolloutMemberView failedMember = RolloutTracker.memberView(first, paused);
-        assertTrue(failedMember.message().contains("its agent was restarted meanwhile"), failedMember.message());
+        assertTrue(failedMember.message().contains("The agent was restarted and"), failedMember.message());
         assertTrue(failedMember.log().contains("error: no such flag: --nosuch"), failedMember.toString());
         repair();
         last.client().resumeRollout(change("repaired"));

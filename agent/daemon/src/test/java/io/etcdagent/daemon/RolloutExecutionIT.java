@@ -182,7 +182,7 @@ final class RolloutExecutionIT {
         rollout.await(
                 "the rollout notes the new member",
                 view -> view.notes().stream()
-                        .anyMatch(note -> note.contains(learnerId) && note.contains("is left alone")));
+                        .anyMatch(note -> note.contains(learnerId) && note.contains("is not included")));
         points.disarm();
 
         rollout.await("the failed gate is reported", first, member -> isBlockedBy("no-learner-joining", member));

@@ -47,6 +47,7 @@ public final class OperationEvents implements MemberStart.ProgressListener {
 
     // Guarded by "this".
     private final Deque<OperationEvent> events = new ArrayDeque<>();
+    private boolean skipped;
     private String waitedFor = "";
     private Deadline sayAgain;
 
@@ -155,7 +156,13 @@ public final class OperationEvents implements MemberStart.ProgressListener {
         }
     }
 
+    /** Returns whether the operation succeeded because it had nothing to do. Not restored after an agent restart. */
+    public synchronized boolean isSkipped() {
+        return skipped;
+    }
+
     synchronized void complete(OperationResult result) {
+        skipped = result.skipped();
         change(view.phase(), result);
     }
 

@@ -15,20 +15,27 @@ import org.jspecify.annotations.Nullable;
  * @param unfinished whether {@link CrashRecovery} has work left: a member that is not healthy, or a disruption record or
  *     checkpoint that could not be cleared
  * @param space the size of the database files before and after a successful defragmentation
+ * @param skipped whether the operation had nothing to do
  */
 public record OperationResult(
         OperationState state,
         Notice notice,
         List<GateView> gates,
         boolean unfinished,
-        @Nullable DbSizeChange space) {
+        @Nullable DbSizeChange space,
+        boolean skipped) {
+
+    /** Returns the result of an operation that succeeded because it had nothing to do. */
+    public static OperationResult skipped(Notice notice) {
+        return new OperationResult(OperationState.SUCCEEDED, notice, List.of(), false, null, true);
+    }
 
     public static OperationResult of(OperationState state, String summary) {
         return of(state, Notice.of(summary));
     }
 
     public static OperationResult of(OperationState state, Notice notice) {
-        return new OperationResult(state, notice, List.of(), false, null);
+        return new OperationResult(state, notice, List.of(), false, null, false);
     }
 
     public static OperationResult of(OperationState state, String summary, List<GateView> gates) {
@@ -41,7 +48,7 @@ public record OperationResult(
 
     /** Returns a failure that leaves work for {@link CrashRecovery}. */
     public static OperationResult unfinished(Notice notice) {
-        return new OperationResult(OperationState.FAILED, notice, List.of(), true, null);
+        return new OperationResult(OperationState.FAILED, notice, List.of(), true, null, false);
     }
 
     /** Returns the result of an operation that was refused by the given gates. */
@@ -56,7 +63,7 @@ public record OperationResult(
     }
 
     public OperationResult withNotice(Notice newNotice) {
-        return new OperationResult(state, newNotice, gates, unfinished, space);
+        return new OperationResult(state, newNotice, gates, unfinished, space, skipped);
     }
 
     public OperationResult withDetail(String detail) {
@@ -64,16 +71,16 @@ public record OperationResult(
     }
 
     public OperationResult withGates(List<GateView> newGates) {
-        return new OperationResult(state, notice, List.copyOf(newGates), unfinished, space);
+        return new OperationResult(state, notice, List.copyOf(newGates), unfinished, space, skipped);
     }
 
     public OperationResult withSpace(@Nullable DbSizeChange newSpace) {
-        return new OperationResult(state, notice, gates, unfinished, newSpace);
+        return new OperationResult(state, notice, gates, unfinished, newSpace, skipped);
     }
 
     /** Returns a copy that leaves work for {@link CrashRecovery}, as described by the detail. */
     public OperationResult withPendingCleanup(String detail) {
-        return new OperationResult(state, notice.withDetail(detail), gates, true, space);
+        return new OperationResult(state, notice.withDetail(detail), gates, true, space, skipped);
     }
 
     /** Returns the notice as one line. */

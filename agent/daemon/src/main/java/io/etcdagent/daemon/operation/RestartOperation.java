@@ -3,6 +3,7 @@ package io.etcdagent.daemon.operation;
 import io.etcdagent.daemon.time.Deadline;
 import io.etcdagent.daemon.unit.Hooks;
 import io.etcdagent.daemon.unit.UnitException;
+import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.Phase;
@@ -40,7 +41,7 @@ final class RestartOperation extends Operation {
         try {
             Optional<String> why =
                     between.isEmpty() ? Optional.empty() : deps.steps().skipReason(between.get());
-            return why.map(words -> OperationResult.of(OperationState.SUCCEEDED, words + "; " + run.nothingDone()));
+            return why.map(words -> OperationResult.skipped(Notice.of(words + "; " + run.nothingDone())));
         } catch (UnitException e) {
             return Optional.of(OperationResult.of(OperationState.FAILED, e.getMessage() + "; " + run.nothingDone()));
         }

@@ -9,8 +9,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The IDs of the rollouts that this agent has seen end. They are kept outside etcd, because restoring a snapshot brings
- * a rollout back in the state that it had then. Not thread-safe.
+ * Tracks the IDs of the rollouts that have ended. They are stored outside etcd, because restoring a snapshot would
+ * revive a rollout in its earlier state. Not thread-safe.
  */
 public final class EndedRollouts {
 
@@ -20,7 +20,11 @@ public final class EndedRollouts {
     private final Optional<AtomicFile> file;
     private final List<String> ids = new ArrayList<>();
 
-    /** @param file has one ID per line; without it they are only kept in memory */
+    /**
+     * Loads the IDs.
+     *
+     * @param file the file with one ID per line, or empty to keep the IDs in memory only
+     */
     public EndedRollouts(Optional<AtomicFile> file) {
         this.file = file;
         try {
@@ -30,7 +34,7 @@ public final class EndedRollouts {
                         .ifPresent(content -> ids.addAll(content.lines().toList()));
             }
         } catch (IOException e) {
-            log.warn("Cannot read which rollouts have ended: {}", e.toString());
+            log.warn("Cannot read the IDs of ended rollouts: {}", e.toString());
         }
     }
 

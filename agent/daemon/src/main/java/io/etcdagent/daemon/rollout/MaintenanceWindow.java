@@ -21,12 +21,11 @@ import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
- * When a rollout may stop members: on some days of the week, between two times of day.
+ * A weekly time window in which a rollout may stop members.
  *
- * @param text the window in the form that {@link #parse} reads, always with a time zone, so that it means the same on
- *     every host
- * @param days the days on which it opens
- * @param end the end; on the next day unless it is later than {@code from}
+ * @param text the window in the syntax of {@link #parse}, always with a time zone so that all hosts interpret it alike
+ * @param days the days on which the window opens
+ * @param end the closing time, which falls on the next day unless it is later than {@code start}
  */
 record MaintenanceWindow(String text, Set<DayOfWeek> days, LocalTime start, LocalTime end, ZoneId zone) {
 
@@ -37,10 +36,10 @@ record MaintenanceWindow(String text, Set<DayOfWeek> days, LocalTime start, Loca
     private static final Path LOCALTIME_FILE = Path.of("/etc/localtime");
 
     /**
-     * Reads weekdays, times and time zone as systemd.time(7) writes them, such as {@code Mon..Thu,Sat 22:00-02:00 UTC}.
-     * The default is every day, in the time zone of this host.
+     * Parses weekdays, times and a time zone in the syntax of systemd.time(7), such as {@code Mon..Thu,Sat 22:00-02:00
+     * UTC}. The defaults are every day and the time zone of this host.
      *
-     * @throws DateTimeException with a message for operators
+     * @throws DateTimeException if the text is invalid
      */
     static MaintenanceWindow parse(String text) {
         return parse(text, LOCALTIME_FILE);
@@ -50,7 +49,7 @@ record MaintenanceWindow(String text, Set<DayOfWeek> days, LocalTime start, Loca
         Matcher matcher = SYNTAX.matcher(text.strip());
         try {
             if (!matcher.matches()) {
-                throw new DateTimeException("expected weekdays and two times of day");
+                throw new DateTimeException("expected [WEEKDAYS] HH:MM-HH:MM [ZONE]");
             }
             String zoneName = matcher.group(4);
             ZoneId zone = ZoneId.of(zoneName == null ? hostZone(localtimeFile) : zoneName);
@@ -62,15 +61,15 @@ record MaintenanceWindow(String text, Set<DayOfWeek> days, LocalTime start, Loca
                     zone);
         } catch (DateTimeException e) {
             throw new DateTimeException(
-                    "'" + text + "' is not a maintenance window (" + e.getMessage() + "); use for example"
-                            + " 'Sat 02:00-05:00', 'Mon..Fri 22:00-02:00' or '02:00-05:00 Europe/Berlin'",
+                    "Invalid maintenance window '" + text + "': " + e.getMessage() + ". Examples:"
+                            + " 'Sat 02:00-05:00', 'Mon..Fri 22:00-02:00', '02:00-05:00 Europe/Berlin'.",
                     e);
         }
     }
 
     /**
-     * The time zone of this host, as systemd finds it (localtime(5)); the JDK would look at TZ and at other files
-     * first.
+     * Returns the time zone of this host as systemd determines it (localtime(5)). The JDK would prefer TZ and other
+     * files.
      */
     private static String hostZone(Path localtimeFile) {
         try {
@@ -79,7 +78,7 @@ record MaintenanceWindow(String text, Set<DayOfWeek> days, LocalTime start, Loca
             if (Files.notExists(localtimeFile)) {
                 return "UTC";
             }
-            throw new DateTimeException("the time zone of this host is not known; add one", e);
+            throw new DateTimeException("cannot determine the time zone of this host, so specify one", e);
         }
     }
 
@@ -107,7 +106,7 @@ record MaintenanceWindow(String text, Set<DayOfWeek> days, LocalTime start, Loca
                 .orElseThrow(() -> new DateTimeException("'" + name + "' is not a weekday"));
     }
 
-    /** When the window opens next; empty while it is open. */
+    /** Returns when the window next opens, or empty while it is open. */
     Optional<ZonedDateTime> nextOpening(Instant now) {
         // A window that ends after midnight may have opened yesterday.
         LocalDate day = now.atZone(zone).toLocalDate().minusDays(1);
@@ -117,7 +116,7 @@ record MaintenanceWindow(String text, Set<DayOfWeek> days, LocalTime start, Loca
                     .atTime(end)
                     .atZone(zone)
                     .toInstant();
-            // When the clocks go forward, nothing may be left of that day's window.
+            // A switch to daylight saving time can skip the whole window.
             if (days.contains(day.getDayOfWeek()) && now.isBefore(closesAt) && opensAt.isBefore(closesAt)) {
                 return Optional.of(opensAt.atZone(zone)).filter(opening -> opensAt.isAfter(now));
             }

@@ -5,9 +5,12 @@ import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.MemberList;
+import io.etcdagent.daemon.gates.Gate;
 import io.etcdagent.daemon.operation.IdempotencyKey;
 import io.etcdagent.daemon.operation.RequestRefusedException;
 import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationView;
 import io.etcdagent.protocol.OperationView.DbSizeChange;
 import io.etcdagent.protocol.Phase;
@@ -30,19 +33,17 @@ import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A rollout as it is stored in etcd under one key: the public view, and what only the agents need. The rules of a
- * rollout are here, and they are pure: each returns a changed copy, which {@link RolloutStore#write} writes unless
- * somebody has changed the rollout since it was read.
+ * A rollout as stored in etcd: the public view and the state that only the agents need. All state transitions are pure
+ * functions that return a copy, which {@link RolloutStore#write} then writes with a compare-and-swap.
  *
- * @param clusterId the cluster in which it was started, in hexadecimal. A snapshot of the data can carry the rollout
- *     into another cluster, where the agents ignore it
- * @param view the public view; its revision is that at which the rollout was read, and has no meaning in the stored
- *     value
- * @param excludedIds the IDs of the members that the rollout does not include
- * @param invocationId the member's run of etcd when the newest turn began, which later shows whether it was restarted; null
- *     before the first turn
- * @param idempotencyKey identifies repeated requests to start this rollout, even at another node; null if there is none
- * @param window when members may be stopped, as {@link MaintenanceWindow#parse} reads it; null for any time
+ * @param clusterId the hexadecimal ID of the cluster in which the rollout was started. A snapshot can carry a rollout
+ *     into another cluster, whose agents ignore it
+ * @param view the public view. Its revision is set on every read and is meaningless in the stored value
+ * @param excludedIds the IDs of the members that are not part of the rollout
+ * @param invocationId etcd's invocation ID when the latest step started, used to detect a restart; null before the
+ *     first step
+ * @param idempotencyKey identifies retries of the request on any node; null if the request had no key
+ * @param window the {@link MaintenanceWindow}, or null if members may be stopped at any time
  */
 @Json
 public record Rollout(
@@ -53,6 +54,8 @@ public record Rollout(
         @Nullable IdempotencyKey idempotencyKey,
         @Nullable String window) {
 
+    static final NextStep SHOW_ROLLOUT = new NextStep("To see the rollout", "etcd-agentctl rollout");
+
     String id() {
         return view.id();
     }
@@ -61,13 +64,13 @@ public record Rollout(
         return view.state() == RolloutState.RUNNING;
     }
 
-    /** When its window opens next; empty if it is open, or if there is none. */
+    /** Returns when the maintenance window next opens, or empty if it is open or there is none. */
     Optional<ZonedDateTime> nextOpening(Instant now) {
         return Optional.ofNullable(window)
                 .flatMap(text -> MaintenanceWindow.parse(text).nextOpening(now));
     }
 
-    /** Whether it is running or paused, so that no other can be started. */
+    /** Returns whether the rollout is running or paused, which prevents starting another one. */
     boolean isActive() {
         return isRunning() || view.state() == RolloutState.PAUSED;
     }
@@ -76,27 +79,19 @@ public record Rollout(
         return clusterId.equals(cluster.hex());
     }
 
-    /** Why no agent of this cluster carries it out. */
-    String describeClusterMismatch(ClusterId localCluster) {
-        return "the newest rollout in etcd, " + id() + ", was declared in cluster " + clusterId + ", but this is "
-                + localCluster.hex()
-                + ": it came with a snapshot of that cluster's data; no agent carries it out, and a new one can be"
-                + " started";
+    /** Returns the kind and the ID, such as "Rolling restart r-1". */
+    String title() {
+        return view.kind().displayName() + " " + id();
     }
 
-    /** The state, as a phrase that follows the rollout's ID. */
-    String describeState() {
-        return switch (view.state()) {
-            case PLANNED -> "is only planned";
-            case RUNNING -> "is running";
-            case PAUSED -> "is paused";
-            case SUCCEEDED -> "has succeeded";
-            case FAILED -> "has ended with failures";
-            case ABORTED -> "was aborted";
-        };
+    /** Explains why the agents ignore a rollout that was started in another cluster. */
+    Notice describeClusterMismatch(ClusterId localCluster) {
+        return Notice.of(title() + " is ignored: it was started in cluster " + clusterId + ", not " + localCluster.hex()
+                        + ".")
+                .withDetail("The rollout was restored from a snapshot of that cluster. A new rollout can be started.");
     }
 
-    /** The member with this ID; empty if the rollout does not include it. */
+    /** Returns the member with this ID, or empty if it is not part of the rollout. */
     Optional<RolloutMemberView> member(MemberId id) {
         return view.members().stream()
                 .filter(member -> member.id().equals(id.hex()))
@@ -111,25 +106,27 @@ public record Rollout(
         return view.membersInState(RolloutMemberState.FAILED).size() > view.failureBudget();
     }
 
-    /** The public view of a rollout that is only planned, with every gate as it is now. */
-    RolloutView asPlan(String message, List<GateView> gates) {
-        return view(RolloutState.PLANNED, message, null, null, view.notes(), gates, view.members(), 0);
+    /** Returns the view for a dry run, which includes all gates. */
+    RolloutView asPlan(Notice notice, List<GateView> gates) {
+        return view.toBuilder()
+                .state(RolloutState.PLANNED)
+                .notice(notice)
+                .gates(gates)
+                .build();
     }
 
-    /** The public view, with the members in the planned order. */
+    /** Returns the public view, with the members in their planned order. */
     RolloutView view(Optional<MemberId> leader) {
-        return view(view.notes(), sortMembers(view.members(), leader), view.revision());
+        return view.toBuilder().members(sortMembers(view.members(), leader)).build();
     }
 
     /**
-     * The member whose turn it is: the one that is being worked on, if there is one, else the first that is pending.
-     * Empty if too many have failed.
+     * Returns the member that is in progress, or else the first pending one. Returns empty if the failure budget is
+     * exceeded.
      *
-     * <p>Each agent determines this for itself. If two agents disagree, for instance while the leader changes, the
-     * first one to write its turn into the rollout gets it. This order does not keep two members from being down at
-     * once: the restart lock and the disruption record do.
-     *
-     * @param leader the current leader, if known
+     * <p>Each agent computes this independently. If two agents disagree, for example during a leader change, the first
+     * to write its step wins. The order does not prevent two members from being down at once: the restart lock and the
+     * disruption record do.
      */
     Optional<RolloutMemberView> nextMember(Optional<MemberId> leader) {
         return isFailureBudgetExceeded()
@@ -140,57 +137,71 @@ public record Rollout(
                         .findFirst();
     }
 
-    /**
-     * First the members that have begun, in the order in which they began, then followers by ID, and last the current
-     * leader.
-     */
+    /** Sorts started members by start time, followed by the followers by ID, and the current leader last. */
     static List<RolloutMemberView> sortMembers(List<RolloutMemberView> members, Optional<MemberId> leader) {
+        String leaderId = leader.map(MemberId::hex).orElse(null);
         return members.stream()
                 .sorted(Comparator.comparing(
-                                (RolloutMemberView member) -> Objects.requireNonNullElse(member.startedAt(), "~"))
-                        .thenComparing(member -> leader.filter(id -> id.hex().equals(member.id()))
-                                .isPresent())
+                                RolloutMemberView::startedAt, Comparator.nullsLast(Comparator.<String>naturalOrder()))
+                        .thenComparing(member -> member.id().equals(leaderId))
                         .thenComparing(member -> MemberId.parse(member.id())))
                 .toList();
     }
 
     /**
-     * Ends the rollout if all its members are done, or pauses it if too many have failed. Otherwise returns it
-     * unchanged.
+     * Ends the rollout if all members have finished, or pauses it if the failure budget is exceeded. Otherwise returns it unchanged.
      */
     Rollout conclude(String now) {
         List<RolloutMemberView> failed = view.membersInState(RolloutMemberState.FAILED);
         boolean allFinished = view.membersInState(RolloutMemberState.PENDING).isEmpty()
                 && view.membersInState(RolloutMemberState.RUNNING).isEmpty();
         if (isActive() && allFinished && failed.isEmpty()) {
-            return end(RolloutState.SUCCEEDED, successSummary(), now);
+            return end(RolloutState.SUCCEEDED, Notice.of(successSummary()), now);
         }
         if (!isRunning() || !(allFinished || isFailureBudgetExceeded())) {
             return this;
         }
-        String reason = failed.stream()
-                .map(member -> label(member) + " failed: " + member.message())
-                .collect(Collectors.joining("; "));
+        String labels = failed.stream().map(Rollout::label).collect(Collectors.joining(", "));
         return isFailureBudgetExceeded()
-                ? pause("the agents, because of a failure", reason, now)
-                : end(RolloutState.FAILED, "ended, but " + reason, now);
+                ? pauseAutomatically(withMemberDetails(Notice.of(labels + " failed."), failed), now)
+                : end(
+                        RolloutState.FAILED,
+                        withMemberDetails(Notice.of(title() + " failed on " + labels + "."), failed),
+                        now);
     }
 
     private String successSummary() {
-        int all = view.members().size();
-        int done = view.membersInState(RolloutMemberState.SUCCEEDED).size();
-        String what = view.kind() == RolloutKind.RESTART ? "restarted" : "defragmented";
-        return done == 0
-                ? "there was nothing to do: all members were skipped"
-                : done + " of " + all + " members " + what + " and verified"
-                        + (done == all ? "" : "; the others were skipped");
+        int total = view.members().size();
+        int succeeded = view.membersInState(RolloutMemberState.SUCCEEDED).size();
+        if (succeeded == 0) {
+            return title() + " succeeded: all members were skipped.";
+        }
+        String action = view.kind() == RolloutKind.RESTART ? "restarted" : "defragmented";
+        return title() + " succeeded: " + succeeded + " of " + total + " members " + action + " and verified"
+                + (succeeded == total ? "." : ", " + (total - succeeded) + " skipped.");
+    }
+
+    /** Appends the members' own notices and failed gates. Their next steps apply to their own hosts. */
+    static Notice withMemberDetails(Notice notice, List<RolloutMemberView> members) {
+        Notice result = notice;
+        for (RolloutMemberView member : members) {
+            Notice status = Objects.requireNonNullElse(member.notice(), Notice.of(member.message()));
+            result = result.withDetail(members.size() == 1 ? status.summary() : member.name() + ": " + status.summary())
+                    .withDetails(status.details());
+            for (GateView gate : GateView.rootCauses(Gate.failed(member.gates()))) {
+                result = result.withDetail(gate.name() + ": " + gate.evidence());
+            }
+            for (NextStep step : status.next()) {
+                result = result.withNext(step.purpose() + " (on " + member.name() + ")", step.command());
+            }
+        }
+        return result;
     }
 
     /**
-     * Adapts the rollout to a changed member list: ignores new members, skips removed ones, and notes both.
+     * Reconciles the rollout with the member list. Removed members are skipped, new members are excluded, and both get a note.
      *
-     * @param memberList the member list, read through a quorum and after this rollout, because an older list would lack a
-     *     member that has just joined
+     * @param memberList the member list, read through a quorum after this rollout was read. An older list could lack a member that has just joined
      */
     Rollout reconcile(MemberList memberList, String now) {
         List<String> notes = new ArrayList<>(view.notes());
@@ -201,42 +212,42 @@ public record Rollout(
             if (finished || memberList.find(MemberId.parse(member.id())).isPresent()) {
                 members.add(member);
             } else {
-                String reason = "removed from the cluster meanwhile";
-                members.add(become(member, RolloutMemberState.SKIPPED, reason, List.of(), now));
-                notes.add(label(member) + " was removed from the cluster (noted " + now + "): it is skipped");
+                members.add(withState(
+                        member, RolloutMemberState.SKIPPED, Notice.of("Removed from the cluster."), List.of(), now));
+                notes.add(label(member) + " was removed from the cluster and is skipped (detected at " + now + ").");
             }
         }
         List<String> excluded = new ArrayList<>(excludedIds);
         for (Member member : memberList.members()) {
             if (member(member.id()).isEmpty() && !excluded.contains(member.id().hex())) {
                 excluded.add(member.id().hex());
-                notes.add(member.label() + " joined the cluster after the rollout had begun (noted " + now
-                        + "): it is left alone");
+                notes.add(member.label() + " joined the cluster during the rollout and is not included (detected at "
+                        + now + ").");
             }
         }
-        return new Rollout(
-                clusterId, view(notes, members, view.revision()), excluded, invocationId, idempotencyKey, window);
+        RolloutView reconciled = view.toBuilder().notes(notes).members(members).build();
+        return new Rollout(clusterId, reconciled, excluded, invocationId, idempotencyKey, window);
     }
 
-    /**
-     * Refuses to end a pause that the caller has not seen, because a member that has failed since would be retried too.
-     */
+    /** Refuses to resume from a pause that the caller has not seen, which would also retry members that failed later. */
     void requirePausedSince(String since) throws RequestRefusedException {
         RolloutPause pause = view.pause();
         if (pause != null && !pause.since().equals(since)) {
-            throw new RequestRefusedException(
-                    RequestRefusedException.Reason.CONFLICT,
-                    "rollout " + id() + " was paused again at " + pause.since() + " (" + view.message()
-                            + "); see: etcd-agentctl rollout",
-                    ConflictView.of(view));
+            Notice notice = Notice.of(title() + " was paused again at " + pause.since() + ".");
+            throw conflict(withReason(notice, pause.reason()));
         }
     }
 
+    /** Returns a refusal that points to this rollout. */
+    RequestRefusedException conflict(Notice notice) {
+        return new RequestRefusedException(
+                RequestRefusedException.Reason.CONFLICT, notice.withNext(SHOW_ROLLOUT), ConflictView.of(view));
+    }
+
     /**
-     * Changes the state on request. Returns the rollout unchanged if it already has that state.
+     * Changes the state at an operator's request. Returns the rollout unchanged if it is already in that state.
      *
-     * <p>Paused: no agent begins with another member, and a member that is down is brought back. Running: failed
-     * members are retried. Aborted: like paused, but for good.
+     * <p>After a pause or an abort no further step starts, but a member that is down is still started and verified. Resuming retries the failed members.
      */
     Rollout transitionTo(RolloutState target, String requestedBy, String reason, String now)
             throws RequestRefusedException {
@@ -244,150 +255,126 @@ public record Rollout(
             return this;
         }
         if (!isActive()) {
-            throw new RequestRefusedException(
-                    RequestRefusedException.Reason.CONFLICT,
-                    "rollout " + id() + " " + describeState() + " (" + view.message()
-                            + "); it can no longer be changed; see: etcd-agentctl rollout",
-                    ConflictView.of(view));
+            throw conflict(
+                    Notice.of(title() + " has already ended (" + view.state().wireName() + ") and cannot be changed."));
         }
-        String message = " by " + requestedBy + (reason.isEmpty() ? "" : ": " + reason);
         return switch (target) {
             case PAUSED ->
                 pause(
                         new RolloutPause(requestedBy, reason, now),
-                        "paused" + message + "; no further member is stopped");
+                        withReason(Notice.of(title() + " was paused by " + requestedBy + "."), reason));
             case RUNNING ->
-                describeState(RolloutState.RUNNING, "resumed" + message, null, null, resetFailedMembers(now));
-            case ABORTED -> end(RolloutState.ABORTED, "aborted" + message, now);
-            case PLANNED, SUCCEEDED, FAILED -> throw new IllegalArgumentException("nobody can ask for " + target);
+                resume(withReason(Notice.of(title() + " was resumed by " + requestedBy + "."), reason), now);
+            case ABORTED ->
+                end(
+                        RolloutState.ABORTED,
+                        withReason(Notice.of(title() + " was aborted by " + requestedBy + "."), reason),
+                        now);
+            case PLANNED, SUCCEEDED, FAILED -> throw new IllegalArgumentException("Invalid target state: " + target);
         };
     }
 
-    private List<RolloutMemberView> resetFailedMembers(String now) {
-        return view.members().stream()
+    private static Notice withReason(Notice notice, String reason) {
+        return reason.isEmpty() ? notice : notice.withDetail("Reason: " + reason);
+    }
+
+    private Rollout resume(Notice notice, String now) {
+        List<RolloutMemberView> members = view.members().stream()
                 .map(member -> member.state() == RolloutMemberState.FAILED
-                        ? become(member, RolloutMemberState.PENDING, "to be tried again", List.of(), now)
+                        ? withState(member, RolloutMemberState.PENDING, Notice.of("Will be retried."), List.of(), now)
                         : member)
                 .toList();
+        return withView(view.toBuilder()
+                .state(RolloutState.RUNNING)
+                .notice(notice)
+                .pause(null)
+                .members(members));
     }
 
-    /** Pauses the rollout on behalf of the agents. */
-    Rollout pause(String by, String reason, String now) {
-        return pause(new RolloutPause(by, reason, now), "paused, no further member is stopped: " + reason);
+    Rollout pauseAutomatically(Notice cause, String now) {
+        Notice notice =
+                new Notice(title() + " was paused automatically: " + cause.summary(), cause.details(), cause.next());
+        return pause(new RolloutPause(null, cause.text(), now), notice);
     }
 
-    private Rollout pause(RolloutPause pause, String message) {
-        return describeState(RolloutState.PAUSED, message, null, pause, view.members());
+    private Rollout pause(RolloutPause pause, Notice notice) {
+        return withView(
+                view.toBuilder().state(RolloutState.PAUSED).notice(notice).pause(pause));
     }
 
-    Rollout end(RolloutState end, String message, String now) {
-        return describeState(end, message, now, null, view.members());
+    Rollout end(RolloutState state, Notice notice, String now) {
+        return withView(
+                view.toBuilder().state(state).notice(notice).endedAt(now).pause(null));
     }
 
-    /** Returns a copy with one member changed. */
-    Rollout with(RolloutMemberView changed) {
+    Rollout withMember(RolloutMemberView updated) {
         List<RolloutMemberView> members = view.members().stream()
-                .map(member -> member.id().equals(changed.id()) ? changed : member)
+                .map(member -> member.id().equals(updated.id()) ? updated : member)
                 .toList();
-        return with(view(view.notes(), members, view.revision()));
+        return withView(view.toBuilder().members(members));
     }
 
-    /** Returns a copy in which a member's turn has begun, with the run of etcd that this turn will end. */
-    Rollout with(RolloutMemberView begun, String runToEnd) {
-        return new Rollout(clusterId, with(begun).view, excludedIds, runToEnd, idempotencyKey, window);
+    Rollout withInvocationId(String newInvocationId) {
+        return new Rollout(clusterId, view, excludedIds, newInvocationId, idempotencyKey, window);
     }
 
-    /** Returns a copy as read at this revision of etcd's store. */
     Rollout withRevision(long revision) {
-        return with(view(view.notes(), view.members(), revision));
+        return withView(view.toBuilder().revision(revision));
     }
 
-    private Rollout with(RolloutView next) {
-        return new Rollout(clusterId, next, excludedIds, invocationId, idempotencyKey, window);
-    }
-
-    private Rollout describeState(
-            RolloutState state,
-            String message,
-            @Nullable String endedAt,
-            @Nullable RolloutPause pause,
-            List<RolloutMemberView> members) {
-        return with(view(state, message, endedAt, pause, view.notes(), view.gates(), members, view.revision()));
-    }
-
-    private RolloutView view(List<String> notes, List<RolloutMemberView> members, long revision) {
-        return view(view.state(), view.message(), view.endedAt(), view.pause(), notes, view.gates(), members, revision);
-    }
-
-    private RolloutView view(
-            RolloutState state,
-            String message,
-            @Nullable String endedAt,
-            @Nullable RolloutPause pause,
-            List<String> notes,
-            List<GateView> gates,
-            List<RolloutMemberView> members,
-            long revision) {
-        return new RolloutView(
-                view.id(),
-                view.kind(),
-                state,
-                message,
-                view.reason(),
-                view.requestedBy(),
-                view.createdAt(),
-                endedAt,
-                view.hook(),
-                view.settleMillis(),
-                view.failureBudget(),
-                view.ifVersionOlderThan(),
-                view.window(),
-                pause,
-                notes,
-                gates,
-                members,
-                revision);
+    private Rollout withView(RolloutView.Builder builder) {
+        return new Rollout(clusterId, builder.build(), excludedIds, invocationId, idempotencyKey, window);
     }
 
     /**
-     * Returns a member in a new state.
+     * Returns a copy of the member in a new state.
      *
-     * @param log the last lines that its etcd logged, if the member failed
+     * @param logTail the last lines of etcd's log if the member failed
      */
-    static RolloutMemberView become(
-            RolloutMemberView member, RolloutMemberState state, String message, List<String> log, String now) {
+    static RolloutMemberView withState(
+            RolloutMemberView member, RolloutMemberState state, Notice notice, List<String> logTail, String now) {
         Phase phase = Objects.requireNonNullElse(member.phase(), Phase.QUEUE);
-        return become(member, state, phase, message, List.of(), log, member.dbSize(), now);
+        return withState(member, state, new Progress(phase, notice, List.of(), member.dbSize()), logTail, now);
     }
 
-    /** Returns a member in a new state, with the progress of its operation. */
-    static RolloutMemberView become(
-            RolloutMemberView member, RolloutMemberState state, OperationView by, List<String> log, String now) {
-        return become(member, state, by.phase(), by.message(), by.gates(), log, by.dbSize(), now);
-    }
-
-    /** Invariant: a member that is skipped or waits for another turn keeps nothing from an earlier turn. */
-    private static RolloutMemberView become(
+    /** Returns a copy of the member in a new state, with the progress of its operation. */
+    static RolloutMemberView withState(
             RolloutMemberView member,
             RolloutMemberState state,
-            Phase phase,
-            String message,
-            List<GateView> gates,
-            List<String> log,
-            @Nullable DbSizeChange space,
+            OperationView operation,
+            List<String> logTail,
             String now) {
-        boolean turn = state != RolloutMemberState.PENDING && state != RolloutMemberState.SKIPPED;
-        boolean over = state != RolloutMemberState.PENDING && state != RolloutMemberState.RUNNING;
+        Notice notice = Objects.requireNonNullElse(operation.notice(), Notice.of(operation.message()));
+        return withState(
+                member,
+                state,
+                new Progress(operation.phase(), notice, operation.gates(), operation.dbSize()),
+                logTail,
+                now);
+    }
+
+    /** Invariant: a pending or skipped member keeps nothing from a previous step. */
+    private static RolloutMemberView withState(
+            RolloutMemberView member, RolloutMemberState state, Progress progress, List<String> logTail, String now) {
+        boolean started = state != RolloutMemberState.PENDING && state != RolloutMemberState.SKIPPED;
+        boolean finished = state != RolloutMemberState.PENDING && state != RolloutMemberState.RUNNING;
         return new RolloutMemberView(
                 member.id(),
                 member.name(),
                 state,
-                turn ? phase : null,
-                message,
-                turn ? Objects.requireNonNullElse(member.startedAt(), now) : null,
-                over ? now : null,
-                gates,
-                log,
-                turn ? space : null);
+                started ? progress.phase() : null,
+                progress.notice().text(),
+                started ? Objects.requireNonNullElse(member.startedAt(), now) : null,
+                finished ? now : null,
+                progress.gates(),
+                logTail,
+                started ? progress.dbSize() : null,
+                progress.notice());
     }
+
+    private record Progress(
+            Phase phase,
+            Notice notice,
+            List<GateView> gates,
+            @Nullable DbSizeChange dbSize) {}
 }

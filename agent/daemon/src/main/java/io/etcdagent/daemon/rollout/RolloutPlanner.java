@@ -15,16 +15,17 @@ import io.etcdagent.daemon.operation.LocalNode;
 import io.etcdagent.daemon.operation.Operations;
 import io.etcdagent.daemon.operation.RequestRefusedException;
 import io.etcdagent.daemon.operation.RequestRefusedException.Reason;
-import io.etcdagent.daemon.time.Deadline;
+import io.etcdagent.daemon.time.Poller;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.protocol.AgentsView.AgentView;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.Problem.ConflictView;
 import io.etcdagent.protocol.RolloutKind;
 import io.etcdagent.protocol.RolloutRequest;
-import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.protocol.RolloutView;
 import io.etcdagent.protocol.RolloutView.RolloutMemberState;
 import io.etcdagent.protocol.RolloutView.RolloutMemberView;
@@ -38,19 +39,17 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.stream.Collectors;
 
-/**
- * Starts a rollout: chooses its members, and checks that the whole cluster is ready. {@link Rollout#nextMember} then decides
- * whose turn it is.
- */
+/** Plans and starts rollouts: selects the members and checks that the whole cluster is ready. */
 public final class RolloutPlanner {
 
     /**
-     * How long to wait for missing agents, because one that was just installed appears in the registry a moment later.
-     * This is well below the ten seconds after which etcd-agentctl gives up.
+     * How long to wait for missing agents, because a newly installed agent takes a moment to register. Well below the
+     * 10-second timeout of etcd-agentctl.
      */
     private static final Duration AGENT_REGISTRATION_TIMEOUT = Duration.ofSeconds(6);
 
     private static final Duration POLL_INTERVAL = Duration.ofMillis(500);
+    private static final NextStep CHECK_HEALTH = new NextStep("To check the cluster", "etcd-agentctl health");
 
     private final RolloutStore store;
     private final AgentRegistry registry;
@@ -64,19 +63,19 @@ public final class RolloutPlanner {
         this.time = deps.time();
     }
 
-    /** The names of the gates for a rollout, besides the stop gates. */
+    /** Returns the gates that a rollout checks in addition to the stop gates. */
     public static Set<GateId> gateIds() {
         return Set.of(GateId.EVERY_MEMBER_HEALTHY, GateId.EVERY_AGENT_PRESENT, GateId.HOOK_RUNNABLE);
     }
 
     /**
-     * Starts the rollout if no other one is active and every gate is open. A repeated request returns the rollout that
-     * the first one started.
+     * Starts the rollout if no other one is active and all gates pass. A retried request returns the rollout that the
+     * first attempt started.
      */
     Rollout start(LocalNode node, RolloutRequest request, String requestedBy, Optional<IdempotencyKey> key)
             throws RequestRefusedException {
         try {
-            // Read before everything else: if somebody starts a rollout during the other reads, this number changes.
+            // Read first, so that the transaction fails if another rollout is started during the following reads.
             long pointerRevision = store.pointerRevision();
             Optional<Rollout> duplicate = findDuplicate(key);
             if (duplicate.isPresent()) {
@@ -94,39 +93,35 @@ public final class RolloutPlanner {
             List<GateView> failedGates = Gate.failed(checkGates(rollout.view(), cluster));
             if (!failedGates.isEmpty()) {
                 throw new RequestRefusedException(
-                        "no rollout was started: blocked by " + Gate.joinNames(failedGates) + ": "
-                                + failedGates.get(0).evidence(),
-                        failedGates);
+                        Notice.of(rollout.view().kind().displayName() + " refused. Nothing was started."), failedGates);
             }
             Optional<Rollout> created = store.create(rollout, pointerRevision);
             if (created.isPresent()) {
                 return created.get();
             }
-            // Another rollout was started first: by the same request, sent twice, or by somebody else.
+            // Another rollout was started first, either by a retry of this request or by another caller.
             return findDuplicate(key)
                     .orElseThrow(() -> new RequestRefusedException(
                             Reason.CONFLICT,
-                            "another rollout was started at the same time; see: etcd-agentctl rollout"));
+                            Notice.of("Another rollout was started concurrently.")
+                                    .withNext(Rollout.SHOW_ROLLOUT)));
         } catch (CoordinationException e) {
             throw new RequestRefusedException(Reason.NOT_READY, e.getMessage());
         }
     }
 
-    /** Makes a dry run: returns what would be started now, with every gate, open or closed. Writes nothing. */
+    /** Returns the rollout that would be started now, with the results of all gates. Writes nothing. */
     RolloutView dryRun(LocalNode node, RolloutRequest request, String requestedBy) throws RequestRefusedException {
         ClusterView cluster = deps.cluster();
         Rollout plan = plan(node, request, requestedBy, Optional.empty(), cluster);
         List<GateView> gates = checkGates(plan.view(), cluster);
         gates.add(checkNoOtherRollout(node));
-        List<GateView> failedGates = Gate.failed(gates);
-        String message = (failedGates.isEmpty()
-                        ? "it is possible now"
-                        : "it is not possible now, blocked by " + Gate.joinNames(failedGates))
-                + "; nothing was started";
-        return plan.asPlan(message, gates);
+        String outcome = Gate.failed(gates).isEmpty() ? " can start now." : " would be refused.";
+        return plan.asPlan(
+                Notice.of(plan.view().kind().displayName() + outcome + " Nothing was started (dry run)."), gates);
     }
 
-    /** The requested rollout, as it would start now. Makes no calls. */
+    /** Builds the requested rollout without any remote calls. */
     private Rollout plan(
             LocalNode node,
             RolloutRequest request,
@@ -137,30 +132,33 @@ public final class RolloutPlanner {
         Optional<MaintenanceWindow> window = parseWindow(request);
         List<RolloutMemberView> members = planMembers(request, cluster, time.timestamp());
         RolloutKind kind = Objects.requireNonNullElse(request.kind(), RolloutKind.RESTART);
-        RolloutView view = new RolloutView(
-                Operations.newId(time.now()),
-                kind,
-                RolloutState.RUNNING,
-                (kind == RolloutKind.RESTART ? "restarting" : "defragmenting") + " members one by one",
-                Objects.requireNonNullElse(request.reason(), "").strip(),
-                node.qualifyRequester(requestedBy),
-                time.now().truncatedTo(ChronoUnit.SECONDS).toString(),
-                null,
-                request.hook(),
-                OperationRequest.settleTime(request.settleSeconds()).toMillis(),
-                request.failureBudget(),
-                versionThreshold(request).map(EtcdVersion::toString).orElse(null),
-                request.window(),
-                null,
-                window.map(parsed -> "no member is stopped outside of the window " + parsed.text()).stream()
-                        .toList(),
-                List.of(),
-                members,
-                0);
+        String id = Operations.newId(time.now());
+        RolloutView view = RolloutView.builder(
+                        id,
+                        kind,
+                        node.qualifyRequester(requestedBy),
+                        time.now().truncatedTo(ChronoUnit.SECONDS).toString())
+                .notice(Notice.of(kind.displayName() + " " + id + " is running."))
+                .reason(Objects.requireNonNullElse(request.reason(), "").strip())
+                .hook(request.hook())
+                .settleMillis(
+                        OperationRequest.settleTime(request.settleSeconds()).toMillis())
+                .failureBudget(request.failureBudget())
+                .ifVersionOlderThan(
+                        versionThreshold(request).map(EtcdVersion::toString).orElse(null))
+                .window(request.window())
+                .notes(
+                        window
+                                .map(parsed ->
+                                        "Members are stopped only in the maintenance window " + parsed.text() + ".")
+                                .stream()
+                                .toList())
+                .members(members)
+                .build();
         List<String> memberIds = members.stream().map(RolloutMemberView::id).toList();
         List<String> excludedIds = allMembers(cluster).stream()
                 .map(member -> member.id().hex())
-                .filter(id -> !memberIds.contains(id))
+                .filter(memberId -> !memberIds.contains(memberId))
                 .toList();
         return new Rollout(
                 node.cluster().hex(),
@@ -179,12 +177,12 @@ public final class RolloutPlanner {
         }
     }
 
-    /** Members of this version or a newer one are skipped. */
+    /** Returns the version from which on members are skipped. */
     private static Optional<EtcdVersion> versionThreshold(RolloutRequest request) {
         return Optional.ofNullable(request.ifVersionOlderThan()).flatMap(EtcdVersion::parse);
     }
 
-    /** The rollout that was started with the same key. */
+    /** Returns the rollout that was started with the same idempotency key. */
     private Optional<Rollout> findDuplicate(Optional<IdempotencyKey> key)
             throws CoordinationException, RequestRefusedException {
         if (key.isEmpty()) {
@@ -199,23 +197,23 @@ public final class RolloutPlanner {
         return Optional.empty();
     }
 
-    /** The rollout that is running or paused. One that came with another cluster's data does not count. */
+    /** Returns the running or paused rollout, ignoring one that was restored from another cluster. */
     private Optional<Rollout> findActive(LocalNode node) throws CoordinationException {
         return store.current().filter(rollout -> rollout.isActive() && rollout.belongsTo(node.cluster()));
     }
 
-    private static String describeConflict(Rollout active) {
-        return "rollout " + active.id() + ", requested by " + active.view().requestedBy() + ", "
-                + active.describeState()
-                + " (" + active.view().message() + "); "
-                + (active.isRunning()
-                        ? "watch it with: etcd-agentctl rollout watch"
-                        : "resume or abort it first: etcd-agentctl rollout resume, etcd-agentctl rollout abort");
+    private static Notice describeConflict(Rollout active) {
+        Notice notice = Notice.of(active.title() + ", requested by "
+                + active.view().requestedBy() + ", is " + active.view().state().wireName() + ".");
+        return active.isRunning()
+                ? notice.withNext("To watch it", "etcd-agentctl rollout watch")
+                : notice.withNext("To resume it", "etcd-agentctl rollout resume")
+                        .withNext("To abort it", "etcd-agentctl rollout abort");
     }
 
     /**
-     * The chosen members in the planned order, followers by ID and the leader last. A dry run gives the reason for each
-     * place, which may not hold later. Makes no calls.
+     * Returns the selected members in their planned order: followers by ID, then the leader. For a dry run, each
+     * member's message explains its position. Makes no remote calls.
      */
     static List<RolloutMemberView> planMembers(RolloutRequest request, ClusterView cluster, String now)
             throws RequestRefusedException {
@@ -230,26 +228,17 @@ public final class RolloutPlanner {
         Optional<EtcdVersion> threshold = versionThreshold(request);
         List<RolloutMemberView> members = new ArrayList<>();
         for (Member member : selected) {
-            String explanation = leader.filter(member.id()::equals).isEmpty()
-                    ? "follower, by id"
-                    : "last: it is the leader now, and transfers leadership before it is "
-                            + (request.kind() == RolloutKind.DEFRAGMENT ? "defragmented" : "stopped");
-            RolloutMemberView view = new RolloutMemberView(
-                    member.id().hex(),
-                    member.name(),
-                    RolloutMemberState.PENDING,
-                    null,
-                    request.dryRun() ? explanation : "",
-                    null,
-                    null,
-                    List.of(),
-                    List.of(),
-                    null);
+            boolean isLeader = leader.isPresent() && leader.get().equals(member.id());
+            String explanation =
+                    isLeader ? "Current leader: goes last, after transferring leadership." : "Follower: ordered by ID.";
+            RolloutMemberView view =
+                    RolloutMemberView.pending(member.id().hex(), member.name(), request.dryRun() ? explanation : "");
             Optional<String> skipReason = threshold.isEmpty()
                     ? Optional.empty()
                     : versionSkipReason(version(member, cluster), threshold.get());
             members.add(skipReason
-                    .map(reason -> Rollout.become(view, RolloutMemberState.SKIPPED, reason, List.of(), now))
+                    .map(reason ->
+                            Rollout.withState(view, RolloutMemberState.SKIPPED, Notice.of(reason), List.of(), now))
                     .orElse(view));
         }
         return Rollout.sortMembers(members, leader);
@@ -259,7 +248,7 @@ public final class RolloutPlanner {
         return cluster.members().map(MemberList::members).orElse(List.of());
     }
 
-    /** The members with these names or IDs, each once. */
+    /** Returns the members with the given names or IDs, without duplicates. */
     private static List<Member> resolveMembers(List<String> names, List<Member> members)
             throws RequestRefusedException {
         List<Member> selected = new ArrayList<>();
@@ -269,12 +258,11 @@ public final class RolloutPlanner {
                             member.name().equals(name) || member.id().hex().equals(name))
                     .toList();
             if (matches.size() != 1) {
-                throw invalid((matches.isEmpty() ? "no member is called " : "several members are called ") + name
-                        + "; the members are "
-                        + members.stream().map(Member::label).collect(Collectors.joining(", ")));
+                throw invalid((matches.isEmpty() ? "No member is named " : "Several members are named ") + name
+                        + ". Members: " + members.stream().map(Member::label).collect(Collectors.joining(", ")) + ".");
             }
             if (matches.get(0).learner()) {
-                throw invalid(matches.get(0).label() + " is a learner, and a rollout is for voters only");
+                throw invalid(matches.get(0).label() + " is a learner. Rollouts include only voters.");
             }
             if (!selected.contains(matches.get(0))) {
                 selected.add(matches.get(0));
@@ -284,13 +272,15 @@ public final class RolloutPlanner {
     }
 
     private static RequestRefusedException invalid(String reason) {
-        return new RequestRefusedException(Reason.UNSUPPORTED, reason + "; nothing was started");
+        return new RequestRefusedException(
+                Reason.UNSUPPORTED,
+                Notice.of("Rollout refused. Nothing was started.").withDetail(reason));
     }
 
-    /** Why a member is skipped because of its version; empty if it is not skipped. */
+    /** Returns why a member is skipped because of its version, or empty if it is not. */
     static Optional<String> versionSkipReason(EtcdVersion current, EtcdVersion threshold) {
         return current.compareTo(threshold) >= 0
-                ? Optional.of("it runs etcd " + current + ", which is not older than " + threshold)
+                ? Optional.of("Already runs etcd " + current + ", which is not older than " + threshold + ".")
                 : Optional.empty();
     }
 
@@ -299,23 +289,20 @@ public final class RolloutPlanner {
                 .flatMap(status -> EtcdVersion.parse(status.version()))
                 .orElseThrow(() -> new RequestRefusedException(
                         Reason.NOT_READY,
-                        "the version of etcd on " + member.label()
-                                + " is not known, because it does not answer; see: etcd-agentctl health"));
+                        Notice.of("Cannot determine the etcd version of " + member.label()
+                                        + ": the member is unreachable.")
+                                .withNext(CHECK_HEALTH)));
     }
 
-    /** The stop gates of this node, and the gates for all members that the rollout works on. */
+    /** Checks the stop gates of this node and the cluster-wide gates of the rollout. */
     private List<GateView> checkGates(RolloutView plan, ClusterView cluster) {
         List<GateView> gates = new ArrayList<>(deps.gates().dryRun());
         gates.add(checkMembersHealthy(cluster));
-        // If another gate is closed anyway, there is no need to wait for agents.
+        // Do not wait for agents if another gate has already failed.
         Duration timeout = Gate.failed(gates).isEmpty() ? AGENT_REGISTRATION_TIMEOUT : Duration.ZERO;
         gates.add(checkAgentsPresent(cluster, plan.membersInState(RolloutMemberState.PENDING), timeout));
         Optional.ofNullable(plan.hook()).map(this::checkHookRunnable).ifPresent(gates::add);
         return gates;
-    }
-
-    private static GateView gate(GateId id, boolean passed, String evidence, String remedy) {
-        return new GateView(id, true, passed, evidence, passed ? null : remedy, false);
     }
 
     private static GateView checkMembersHealthy(ClusterView cluster) {
@@ -323,85 +310,81 @@ public final class RolloutPlanner {
                 .filter(member -> !cluster.isHealthy(member))
                 .map(Member::label)
                 .toList();
-        boolean passed = unhealthy.isEmpty() && !cluster.observations().isEmpty();
-        return gate(
-                GateId.EVERY_MEMBER_HEALTHY,
-                passed,
-                passed ? "all members are healthy" : "not healthy: " + String.join(", ", unhealthy),
-                "see: etcd-agentctl health; a rollout starts only in a healthy cluster");
+        if (unhealthy.isEmpty() && !cluster.observations().isEmpty()) {
+            return GateView.pass(GateId.EVERY_MEMBER_HEALTHY, "All members are healthy.");
+        }
+        String evidence = unhealthy.isEmpty()
+                ? "No member list is available."
+                : "Unhealthy members: " + String.join(", ", unhealthy) + ".";
+        return GateView.fail(GateId.EVERY_MEMBER_HEALTHY, evidence, CHECK_HEALTH);
     }
 
     private GateView checkAgentsPresent(ClusterView cluster, List<RolloutMemberView> members, Duration timeout) {
         if (cluster.servingVoters().isEmpty()) {
-            return gate(
+            return GateView.fail(
                     GateId.EVERY_AGENT_PRESENT,
-                    false,
-                    "no member can read through a quorum, so it is not known which agents are running",
-                    "see: etcd-agentctl health");
+                    "Cannot determine which agents are running: the cluster has no quorum.",
+                    CHECK_HEALTH);
         }
         List<String> missing;
         try {
             missing = awaitAgents(members, timeout);
         } catch (CoordinationException e) {
-            return gate(GateId.EVERY_AGENT_PRESENT, false, e.getMessage(), "see: etcd-agentctl health");
+            return GateView.fail(GateId.EVERY_AGENT_PRESENT, e.getMessage(), CHECK_HEALTH);
         }
-        return gate(
-                GateId.EVERY_AGENT_PRESENT,
-                missing.isEmpty(),
-                missing.isEmpty()
-                        ? "every member has a running agent"
-                        : "no agent is running for " + String.join(", ", missing),
-                "start etcd-agent on those nodes (systemctl start etcd-agent), then check: etcd-agentctl agents");
+        return missing.isEmpty()
+                ? GateView.pass(GateId.EVERY_AGENT_PRESENT, "Every member has a running agent.")
+                : GateView.fail(
+                        GateId.EVERY_AGENT_PRESENT,
+                        "No agent is running for " + String.join(", ", missing) + ".",
+                        new NextStep("On each of those hosts", "systemctl start etcd-agent"),
+                        new NextStep("To list the running agents", "etcd-agentctl agents"));
     }
 
-    /** The members without a running agent. Waits until there are none or the time is up. */
+    /** Waits until every member has a running agent, and returns the members that have none after the timeout. */
     private List<String> awaitAgents(List<RolloutMemberView> members, Duration timeout) throws CoordinationException {
-        Deadline deadline = time.after(timeout);
-        while (true) {
-            Set<String> registered =
-                    registry.agents().stream().map(AgentView::memberId).collect(Collectors.toSet());
-            List<String> missing = members.stream()
-                    .filter(member -> !registered.contains(member.id()))
-                    .map(Rollout::label)
-                    .toList();
-            if (missing.isEmpty() || deadline.isExpired()) {
-                return missing;
-            }
-            try {
-                time.signal().await(POLL_INTERVAL);
-            } catch (InterruptedException e) {
-                Thread.currentThread().interrupt();
-                return missing;
-            }
+        try {
+            return Poller.of(time, POLL_INTERVAL)
+                    .poll(time.after(timeout), () -> findMembersWithoutAgent(members), List::isEmpty);
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+            return members.stream().map(Rollout::label).toList();
         }
+    }
+
+    private List<String> findMembersWithoutAgent(List<RolloutMemberView> members) throws CoordinationException {
+        Set<String> registered =
+                registry.agents().stream().map(AgentView::memberId).collect(Collectors.toSet());
+        return members.stream()
+                .filter(member -> !registered.contains(member.id()))
+                .map(Rollout::label)
+                .toList();
     }
 
     /**
-     * Checks the step on this node only. If it is missing on another node, the rollout pauses before anything is
+     * Checks the hook on this node only. If it is missing on another node, the rollout pauses before anything is
      * stopped there.
      */
     private GateView checkHookRunnable(String hook) {
         Optional<String> blocker = deps.steps().blocker(hook);
-        return gate(
-                GateId.HOOK_RUNNABLE,
-                blocker.isEmpty(),
-                blocker.map(reason -> "the step " + hook + " cannot be run on this node: " + reason)
-                        .orElse("the step " + hook + " can be run here"),
-                "install it on every node, owned by root and executable, then start the rollout again");
+        return blocker.isEmpty()
+                ? GateView.pass(GateId.HOOK_RUNNABLE, "Hook " + hook + " can run on this node.")
+                : GateView.fail(GateId.HOOK_RUNNABLE, "Cannot run hook " + hook + " on this node: " + blocker.get())
+                        .withRemedy("Install the hook on every node, owned by root and executable.");
     }
 
-    /** Used only for a dry run. When a rollout is started, the transaction makes sure that there is no other. */
+    /** Used only for a dry run. A real start relies on the transaction in {@link RolloutStore#create}. */
     private GateView checkNoOtherRollout(LocalNode node) {
-
         try {
             Optional<Rollout> active = findActive(node);
-            return gate(
-                    GateId.NO_OTHER_ROLLOUT,
-                    active.isEmpty(),
-                    active.map(RolloutPlanner::describeConflict).orElse("no other rollout is running or paused"),
-                    "see: etcd-agentctl rollout");
+            if (active.isEmpty()) {
+                return GateView.pass(GateId.NO_OTHER_ROLLOUT, "No other rollout is running or paused.");
+            }
+            Notice conflict = describeConflict(active.get());
+            return GateView.fail(
+                    GateId.NO_OTHER_ROLLOUT, conflict.summary(), conflict.next().toArray(NextStep[]::new));
         } catch (CoordinationException e) {
-            return gate(GateId.NO_OTHER_ROLLOUT, false, e.getMessage(), "see: etcd-agentctl status");
+            return GateView.fail(GateId.NO_OTHER_ROLLOUT, e.getMessage(), CHECK_HEALTH);
         }
     }
 }

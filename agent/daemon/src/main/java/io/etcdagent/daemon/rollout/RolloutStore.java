@@ -5,6 +5,7 @@ import io.etcdagent.daemon.coordination.CoordinationException;
 import io.etcdagent.daemon.coordination.Keys;
 import io.etcdagent.daemon.coordination.SharedState;
 import io.etcdagent.daemon.coordination.VersionedJson;
+import io.etcdagent.daemon.etcd.EtcdConnection;
 import io.etcdagent.daemon.etcd.EtcdException;
 import io.etcdagent.daemon.etcd.EtcdFailover;
 import io.etcdagent.daemon.etcd.KeyValue;
@@ -19,23 +20,21 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Stores the rollouts in etcd: each has its own key, and one more key names the newest. Also reads the cluster's leader
- * and members for them.
+ * Stores rollouts in etcd, with one key per rollout and a pointer key that names the latest one.
  *
- * <p>Invariant: every write depends on the revision that was read before, so sending it twice has the same effect as
- * sending it once. If etcd reports that the condition failed, the key is read again, because an earlier attempt may
- * have made the write.
+ * <p>Invariant: every write is conditional on the revision that was read, so it is idempotent. If the condition fails,
+ * the key is read again, because a previous attempt may have succeeded.
  */
 public final class RolloutStore {
 
     private static final Logger log = LoggerFactory.getLogger(RolloutStore.class);
 
-    /** How many rollouts are kept in etcd, including the current one. */
+    /** The number of rollouts kept in etcd, including the current one. */
     static final int HISTORY_SIZE = 10;
 
     private static final Duration STATUS_TIMEOUT = Duration.ofSeconds(2);
 
-    /** The value of the key that names the newest rollout. */
+    /** The value of the pointer key. */
     @Json
     public record CurrentPointer(String id) {}
 
@@ -51,23 +50,23 @@ public final class RolloutStore {
         this.callTimeout = callTimeout;
     }
 
-    /** @param listener called whenever a rollout has changed, or may have; from any thread */
+    /** Registers a listener that is called, on any thread, whenever a rollout may have changed. */
     void addListener(Runnable listener) {
         cache.addListener(keys.rollouts(), listener);
     }
 
-    /** The newest rollout; empty if there never was one. */
+    /** Returns the latest rollout, or empty if there has never been one. */
     Optional<Rollout> current() throws CoordinationException {
         return current(etcd);
     }
 
-    /** The newest rollout from the cache, which makes almost no calls to etcd while nothing changes. */
+    /** Returns the latest rollout from the cache, which makes almost no calls to etcd while nothing changes. */
     Optional<Rollout> currentCached() throws CoordinationException {
         return current(cache);
     }
 
     private Optional<Rollout> current(EtcdFailover source) throws CoordinationException {
-        return CoordinationException.call("the rollout cannot be read", () -> {
+        return CoordinationException.call("Cannot read the rollout", () -> {
             Optional<KeyValue> pointer = source.get(keys.currentRollout(), callTimeout);
             if (pointer.isEmpty()) {
                 return Optional.empty();
@@ -87,7 +86,7 @@ public final class RolloutStore {
                 VersionedJson.readStrict(key.value(), Rollout.class, key.key()).withRevision(key.modRevision()));
     }
 
-    /** The last rollouts, newest first, without those that cannot be understood. */
+    /** Returns the recent rollouts, latest first, skipping those that cannot be parsed. */
     List<Rollout> history() throws CoordinationException {
         List<Rollout> rollouts = new ArrayList<>();
         for (KeyValue key : listOldestFirst()) {
@@ -102,32 +101,32 @@ public final class RolloutStore {
 
     private List<KeyValue> listOldestFirst() throws CoordinationException {
         return CoordinationException.call(
-                "the rollouts cannot be read",
+                "Cannot list the rollouts",
                 () -> etcd.list(keys.rollouts(), callTimeout).stream()
                         .filter(key -> !key.key().equals(keys.currentRollout()))
                         .toList());
     }
 
-    /** A number that changes whenever a rollout is started: the mod revision of the key that names the newest, or 0. */
+    /** Returns the mod revision of the pointer key, or 0 if it does not exist. It changes whenever a rollout starts. */
     long pointerRevision() throws CoordinationException {
         return CoordinationException.call(
-                "the rollout cannot be read",
+                "Cannot read the rollout",
                 () -> etcd.get(keys.currentRollout(), callTimeout)
                         .map(KeyValue::modRevision)
                         .orElse(0L));
     }
 
     /**
-     * Starts a rollout unless somebody has started another one since the caller saw that the newest is over, which it
-     * then stays. Deletes the oldest ones.
+     * Stores a new rollout and deletes the oldest ones, unless another rollout was started concurrently. The caller
+     * must have checked that the latest rollout has ended, which is a final state.
      *
-     * @param pointerRevision {@link #pointerRevision} as read before the newest rollout
-     * @return the rollout as it is now in etcd; empty if somebody started another one first
+     * @param pointerRevision the result of {@link #pointerRevision}, read before that check
+     * @return the stored rollout, or empty if another one was started first
      */
     Optional<Rollout> create(Rollout rollout, long pointerRevision) throws CoordinationException {
         List<KeyValue> existing = listOldestFirst();
         String errorMessage =
-                "it is not known whether rollout " + rollout.id() + " was started; see etcd-agentctl rollout";
+                "Cannot determine whether rollout " + rollout.id() + " was started (check with etcd-agentctl rollout)";
         return CoordinationException.call(errorMessage, () -> {
             Transaction transaction = Transaction.begin().ifModifiedAt(keys.currentRollout(), pointerRevision);
             for (KeyValue expired : existing.subList(0, Math.max(0, existing.size() - HISTORY_SIZE + 1))) {
@@ -144,14 +143,14 @@ public final class RolloutStore {
     }
 
     /**
-     * Writes the new state of a rollout if nobody has changed it since it was read.
+     * Writes the rollout unless it was modified after it was read.
      *
-     * @return the rollout as it is now in etcd; empty if somebody changed it first
+     * @return the stored rollout, or empty after a concurrent modification
      */
     Optional<Rollout> write(Rollout rollout) throws CoordinationException {
         String key = keys.rollout(rollout.id());
         String value = VersionedJson.write(rollout);
-        return CoordinationException.call("the rollout cannot be written", () -> {
+        return CoordinationException.call("Cannot write the rollout", () -> {
             Transaction.Outcome outcome = etcd.commit(
                     Transaction.begin()
                             .ifModifiedAt(key, rollout.view().revision())
@@ -164,11 +163,10 @@ public final class RolloutStore {
         });
     }
 
-    /** The current leader; empty if there is none or no member answers. */
+    /** Returns the current leader, or empty if there is none or no member responds. */
     Optional<MemberId> leader() {
         try {
-            return Optional.of(etcd.call(STATUS_TIMEOUT, (member, deadline) -> member.status(deadline))
-                            .leader())
+            return Optional.of(etcd.call(STATUS_TIMEOUT, EtcdConnection::status).leader())
                     .filter(leader -> !leader.isNone());
         } catch (EtcdException e) {
             return Optional.empty();
@@ -176,15 +174,15 @@ public final class RolloutStore {
     }
 
     /**
-     * The current members. etcd returns the list that the member in question has applied. The linearizable read before
-     * that makes sure that the list is not older than anything that was read here before.
+     * Returns the current members. etcd serves the list from local state, so a linearizable read first ensures that the
+     * list is not older than any previous read.
      */
     MemberList members() throws CoordinationException {
         return CoordinationException.call(
-                "the cluster's members cannot be compared with those of the rollout",
-                () -> etcd.call(callTimeout, (member, deadline) -> {
-                    member.linearizableRead(deadline);
-                    return member.members(deadline);
+                "Cannot read the member list for the rollout",
+                () -> etcd.call(callTimeout, (member, timeout) -> {
+                    member.linearizableRead(timeout);
+                    return member.members(timeout);
                 }));
     }
 }

@@ -13,16 +13,16 @@ import io.etcdagent.daemon.operation.OperationCheckpoint;
 import io.etcdagent.daemon.operation.OperationEvents;
 import io.etcdagent.daemon.operation.OperationStoreException;
 import io.etcdagent.daemon.operation.Operations;
+import io.etcdagent.daemon.operation.PendingWork;
 import io.etcdagent.daemon.operation.RequestRefusedException;
 import io.etcdagent.daemon.time.Deadline;
 import io.etcdagent.daemon.time.Time;
 import io.etcdagent.daemon.unit.UnitException;
-import io.etcdagent.protocol.AgentsView.AgentView;
+import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.OperationView;
-import io.etcdagent.protocol.Phase;
 import io.etcdagent.protocol.RolloutKind;
 import io.etcdagent.protocol.RolloutView.RolloutMemberState;
 import io.etcdagent.protocol.RolloutView.RolloutMemberView;
@@ -32,20 +32,22 @@ import java.time.format.DateTimeFormatter;
 import java.util.List;
 import java.util.Locale;
 import java.util.Optional;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Takes the next step of a rollout. Any agent may change the rollout as a whole, but only a member's own agent takes
- * its turn. Each step depends only on the current state, so it can be repeated, even after a restart of the agent.
+ * Advances a rollout. Any agent may change the state of the rollout, but each member's step is run only by its own
+ * agent. Every action depends only on the current state, so it can be repeated, even after an agent restart. Not
+ * thread-safe.
  */
 final class RolloutWorker {
 
     private static final Logger log = LoggerFactory.getLogger(RolloutWorker.class);
 
     /**
-     * The minimum pause between two reads of the member list, which seldom changes. Without it, every agent would read
-     * the list whenever a member makes progress.
+     * The minimum interval between reads of the member list. Without it, every agent would read the list on every
+     * progress update.
      */
     private static final Duration RECONCILE_INTERVAL = Duration.ofSeconds(4);
 
@@ -54,7 +56,7 @@ final class RolloutWorker {
 
     private static final Duration STATUS_TIMEOUT = Duration.ofSeconds(2);
 
-    /** A Go program that crashes prints 200 lines after the cause. */
+    /** A crashing Go program prints about 200 lines after the cause. */
     private static final int MAX_LOG_LINES = 500;
 
     private final RolloutStore store;
@@ -65,26 +67,23 @@ final class RolloutWorker {
     private final Runnable wakeUp;
     private final Time time;
 
-    // Used only by the thread that takes the steps.
     private final StallDetector stallDetector;
     private Deadline nextReconcile;
 
-    /**
-     * The operation that this process started for the current turn, and whether it was cancelled because the rollout
-     * was interrupted.
-     */
-    private Optional<String> operation = Optional.empty();
+    /** The operation that this process started for the current step. */
+    private @Nullable String operationId;
 
+    /** Whether this worker canceled that operation because the rollout was suspended. */
     private boolean canceled;
 
-    /** The deadline for finishing what an earlier process of this agent left. */
-    private Optional<Deadline> pendingWorkDeadline = Optional.empty();
+    /** The deadline for the work that a previous agent process left pending. */
+    private @Nullable Deadline pendingWorkDeadline;
 
     /**
-     * Acts only when {@link #step} is called.
+     * Creates a worker.
      *
-     * @param gateTimeout how long a member waits for a closed gate when its turn has come
-     * @param wakeUp requests another look; called from any thread
+     * @param gateTimeout how long a step waits for its gates to pass
+     * @param wakeUp requests another call of {@link #advance}; may be called on any thread
      */
     RolloutWorker(
             RolloutStore store,
@@ -104,12 +103,8 @@ final class RolloutWorker {
         this.stallDetector = new StallDetector(deps.stepTimeout(), time);
     }
 
-    /**
-     * Takes the next step, if one is due.
-     *
-     * @param rollout the rollout as it was just read
-     */
-    void step(Rollout rollout, MemberId member, Optional<MemberId> leader) throws CoordinationException {
+    /** Performs the next action that is due for a freshly read rollout, if any. */
+    void advance(Rollout rollout, MemberId member, Optional<MemberId> leader) throws CoordinationException {
         if (!rollout.isRunning()) {
             stallDetector.reset();
         }
@@ -121,7 +116,7 @@ final class RolloutWorker {
         } else if (localMember.isPresent() && localMember.get().state() == RolloutMemberState.RUNNING) {
             continueStep(rollout, localMember.get());
         } else if (nextMember.isEmpty() || !nextMember.equals(localMember) || !startStep(rollout, localMember.get())) {
-            // Only an agent that waits maintains the rollout as a whole, so that this never delays a turn.
+            // Only idle agents do housekeeping, so that it never delays a step.
             Rollout updated = maintain(rollout, nextMember);
             if (!updated.equals(rollout)) {
                 write(updated);
@@ -129,7 +124,7 @@ final class RolloutWorker {
         }
     }
 
-    /** Writes a change to the rollout as a whole, which the first agent that notices it makes. */
+    /** Writes a change to the state of the rollout. The first agent to write it wins. */
     private void write(Rollout updated) throws CoordinationException {
         if (store.write(updated).isPresent() && !updated.isActive()) {
             OperationEvents.audit(
@@ -141,7 +136,7 @@ final class RolloutWorker {
     }
 
     private Rollout maintain(Rollout rollout, Optional<RolloutMemberView> nextMember) throws CoordinationException {
-        // Also while the rollout is paused, because the member that caused the pause may be replaced.
+        // Also done while paused, because the member that caused the pause may be replaced.
         if (rollout.isActive() && nextReconcile.isExpired()) {
             nextReconcile = time.after(RECONCILE_INTERVAL);
             Rollout reconciled = rollout.reconcile(store.members(), time.timestamp());
@@ -154,118 +149,50 @@ final class RolloutWorker {
                 : stallDetector.pauseIfStalled(rollout, nextMember.get(), registry.agents());
     }
 
-    /**
-     * Pauses a rollout if the agent of the next member is gone, or does not begin. No other agent can take that turn,
-     * and a rollout should not wait for ever without saying why.
-     */
-    static final class StallDetector {
-
-        /** Longer than an agent needs to bring its member back after a restart or a failure. */
-        private static final Duration STALL_TIMEOUT = Duration.ofMinutes(3);
-
-        private final Duration rebootTimeout;
-        private final Time time;
-        private Deadline deadline;
-        private List<Object> awaitedState = List.of();
-
-        /** @param rebootTimeout how long a host may be away for a reboot */
-        StallDetector(Duration rebootTimeout, Time time) {
-            this.rebootTimeout = rebootTimeout;
-            this.time = time;
-            this.deadline = time.after(STALL_TIMEOUT);
-        }
-
-        /** Restarts the timeout, for instance when the rollout is resumed. */
-        void reset() {
-            awaitedState = List.of();
-        }
-
-        /**
-         * Pauses the rollout if the timeout has passed, otherwise returns it unchanged. Any progress restarts the
-         * timeout. A new reason why the agent cannot begin is not progress.
-         */
-        Rollout pauseIfStalled(Rollout rollout, RolloutMemberView member, List<AgentView> agents) {
-            if (member.state() == RolloutMemberState.PENDING
-                    && rollout.nextOpening(time.now()).isPresent()) {
-                reset();
-                return rollout;
-            }
-            Optional<AgentView> agent = agents.stream()
-                    .filter(candidate -> candidate.memberId().equals(member.id()))
-                    .findFirst();
-            boolean inProgress = agent.isPresent() && member.state() == RolloutMemberState.RUNNING;
-            boolean rebooting = isRebooting(rollout, member);
-            List<Object> state = List.of(rollout.id(), member.id(), member.state());
-            if (inProgress || !state.equals(awaitedState)) {
-                awaitedState = state;
-                deadline = time.after(rebooting ? rebootTimeout : STALL_TIMEOUT);
-            }
-            if (!deadline.isExpired()) {
-                return rollout;
-            }
-            String reason = agent.map(there -> "on " + there.host() + " (version " + there.agentVersion()
-                            + ") has not begun for " + STALL_TIMEOUT.toMinutes() + " min"
-                            + (member.message().isEmpty()
-                                    ? "; see there: journalctl -u etcd-agent"
-                                    : ": " + member.message()))
-                    .orElse(
-                            rebooting
-                                    ? "has been away for " + rebootTimeout.toSeconds()
-                                            + " s to reboot its host; look at the console of that host"
-                                    : "is not running; start it there: systemctl start etcd-agent");
-            return rollout.pause(
-                    "the agents, because a member's turn was missed",
-                    "it is the turn of " + Rollout.label(member) + ", but its agent " + reason,
-                    time.timestamp());
-        }
-
-        /** Whether the member's host is rebooting or about to reboot. */
-        private static boolean isRebooting(Rollout rollout, RolloutMemberView member) {
-            Phase phase = member.phase();
-            return OperationRequest.isRebootHook(rollout.view().hook())
-                    && phase != null
-                    && PhaseRules.mayHaveStoppedEtcd(OperationKind.RESTART, phase);
-        }
-    }
-
-    /** Begins the turn of this node's member. Returns false if it cannot begin yet; the rollout then says why. */
+    /** Starts the step of the local member. Returns false if it cannot start yet, after reporting the reason. */
     private boolean startStep(Rollout rollout, RolloutMemberView localMember) throws CoordinationException {
         Optional<String> skipReason = versionSkipReason(rollout);
         if (skipReason.isPresent()) {
-            report(rollout, localMember, RolloutMemberState.SKIPPED, skipReason.get());
+            report(rollout, localMember, RolloutMemberState.SKIPPED, Notice.of(skipReason.get()));
             return true;
         }
         Optional<ZonedDateTime> nextOpening = rollout.nextOpening(time.now());
         if (nextOpening.isPresent()) {
-            String message =
-                    "waiting for the maintenance window, which opens at " + OPENING_FORMAT.format(nextOpening.get());
-            report(rollout, localMember, RolloutMemberState.PENDING, message);
+            Notice notice = Notice.of("Waiting for the maintenance window, which opens at "
+                    + OPENING_FORMAT.format(nextOpening.get()) + ".");
+            report(rollout, localMember, RolloutMemberState.PENDING, notice);
             return false;
         }
         Optional<String> invocationId = invocationId();
-        Optional<String> blocker = blocker();
+        Optional<Notice> blocker = blocker();
         if (blocker.isEmpty()) {
-            // Another disruption, for instance the reboot of another host, would close a gate, and the refused restart
-            // would count as failed.
-            blocker = deps.record().read().map(other -> other.disruption().describe());
+            // Another disruption, such as a reboot of another host, would fail a gate and thereby this step.
+            blocker = deps.record()
+                    .read()
+                    .map(stored -> Notice.of(stored.disruption().describe()));
         }
-        if (blocker.isPresent() || invocationId.isEmpty()) {
-            // Without the run of etcd nobody could tell later whether the member was restarted.
-            String reason = blocker.orElseGet(() -> "it is not known which run of etcd to stop; see there: "
-                    + deps.unit().manualCommands().status());
+        if (blocker.isPresent()) {
             report(
                     rollout,
                     localMember,
                     RolloutMemberState.PENDING,
-                    "it is its turn, but its agent cannot begin yet: " + reason);
+                    blocker.get().asCauseOf("Waiting for other work to finish."));
             return false;
         }
-        // Reset before the turn is written, so that the previous operation is not mistaken for the one of this turn.
-        operation = Optional.empty();
-        RolloutMemberView started =
-                Rollout.become(localMember, RolloutMemberState.RUNNING, "it is its turn", List.of(), time.timestamp());
-        // Only one agent succeeds, because the write of the second is based on an old state.
-        Optional<Rollout> updated = store.write(rollout.with(started, invocationId.get()));
+        if (invocationId.isEmpty()) {
+            // The invocation ID is needed later to determine whether the member was restarted.
+            Notice notice = Notice.of("Waiting: cannot read the invocation ID of "
+                            + deps.unit().name() + ".")
+                    .withNext("To check the unit", deps.unit().manualCommands().status());
+            report(rollout, localMember, RolloutMemberState.PENDING, notice);
+            return false;
+        }
+        // Reset before the write, so that the previous operation is not mistaken for that of this step.
+        operationId = null;
+        RolloutMemberView started = Rollout.withState(
+                localMember, RolloutMemberState.RUNNING, Notice.of("Starting."), List.of(), time.timestamp());
+        // The compare-and-swap lets only one agent start a step.
+        Optional<Rollout> updated = store.write(rollout.withMember(started).withInvocationId(invocationId.get()));
         if (updated.isPresent()) {
             submitOperation(updated.get(), started);
         }
@@ -281,116 +208,124 @@ final class RolloutWorker {
         String requestedBy = "rollout " + rollout.id() + " by " + rollout.view().requestedBy();
         try {
             OperationView view = operations.submit(request, requestedBy, gateTimeout, Optional.empty());
-            operation = Optional.of(view.id());
+            operationId = view.id();
             canceled = false;
             operations.events(view.id()).subscribe(event -> wakeUp.run());
         } catch (RequestRefusedException e) {
             if (e.reason() == RequestRefusedException.Reason.UNSUPPORTED) {
-                report(rollout, localMember, RolloutMemberState.FAILED, e.words());
+                report(rollout, localMember, RolloutMemberState.FAILED, e.notice());
             } else {
-                // The next look tries again.
-                report(rollout, localMember, RolloutMemberState.RUNNING, "its agent cannot begin yet: " + e.words());
+                // Retried on the next poll.
+                report(
+                        rollout,
+                        localMember,
+                        RolloutMemberState.RUNNING,
+                        e.notice().asCauseOf("Waiting: the agent cannot start the operation yet."));
             }
         }
     }
 
     private void continueStep(Rollout rollout, RolloutMemberView localMember) throws CoordinationException {
-        Optional<OperationView> operationView = operation.flatMap(this::findOperation);
-        if (operationView.isPresent()) {
-            cancelIfSuspended(rollout, operationView.get());
-            reportOperation(rollout, localMember, operationView.get());
+        Optional<OperationEvents> events = findOperation();
+        if (events.isPresent()) {
+            OperationView operation = events.get().view();
+            cancelIfSuspended(rollout, operation);
+            reportOperation(rollout, localMember, operation, events.get().isSkipped());
             return;
         }
-        Optional<String> blocker = blocker();
+        Optional<Notice> blocker = blocker();
         if (blocker.isPresent()) {
             awaitPendingWork(rollout, localMember, blocker.get());
         } else {
-            pendingWorkDeadline = Optional.empty();
+            pendingWorkDeadline = null;
             resolveInterruptedStep(rollout, localMember);
         }
     }
 
-    private Optional<OperationView> findOperation(String id) {
+    private Optional<OperationEvents> findOperation() {
         try {
-            return Optional.of(operations.events(id).view());
+            return operationId == null ? Optional.empty() : Optional.of(operations.events(operationId));
         } catch (RequestRefusedException e) {
             return Optional.empty();
         }
     }
 
     /**
-     * If the rollout was paused, or its window has closed, cancels the operation unless it may have stopped something.
+     * Cancels the operation if the rollout is no longer running or its window has closed, unless it is past its point
+     * of no return.
      */
-    private void cancelIfSuspended(Rollout rollout, OperationView operationView) {
+    private void cancelIfSuspended(Rollout rollout, OperationView operation) {
         boolean mayStop = rollout.isRunning() && rollout.nextOpening(time.now()).isEmpty();
-        if (mayStop || canceled || operationView.state() != OperationState.RUNNING) {
+        if (mayStop || canceled || operation.state() != OperationState.RUNNING) {
             return;
         }
         try {
-            operations.cancel(operationView.id());
+            operations.cancel(operation.id());
             canceled = true;
             log.info(
-                    "rollout {} {}: operation {} is cancelled before it stopped anything",
+                    "Canceled operation {} before the stop, because rollout {} is {}",
+                    operation.id(),
                     rollout.id(),
-                    rollout.isRunning() ? "is outside of its window" : rollout.describeState(),
-                    operationView.id());
+                    rollout.isRunning()
+                            ? "outside its maintenance window"
+                            : rollout.view().state().wireName());
         } catch (RequestRefusedException e) {
-            log.debug("followed to its end: {}", e.words());
+            log.debug("Letting operation {} finish: {}", operation.id(), e.getMessage());
         }
     }
 
-    private void reportOperation(Rollout rollout, RolloutMemberView localMember, OperationView operationView)
+    private void reportOperation(
+            Rollout rollout, RolloutMemberView localMember, OperationView operation, boolean skipped)
             throws CoordinationException {
-        if (operationView.state() == OperationState.CANCELED && canceled) {
-            String when =
+        if (operation.state() == OperationState.CANCELED && canceled) {
+            String cause =
                     rollout.isRunning() ? "interrupted" : rollout.view().state().wireName();
             report(
                     rollout,
                     localMember,
                     RolloutMemberState.PENDING,
-                    "had not been stopped yet when the rollout was " + when);
+                    Notice.of("Not stopped, because the rollout was " + cause + "."));
             return;
         }
-        RolloutMemberState state = switch (operationView.state()) {
+        RolloutMemberState state = switch (operation.state()) {
             case RUNNING -> RolloutMemberState.RUNNING;
-            // An operation that never left the queue had nothing to do.
-            case SUCCEEDED ->
-                operationView.phase() == Phase.QUEUE ? RolloutMemberState.SKIPPED : RolloutMemberState.SUCCEEDED;
+            case SUCCEEDED -> skipped ? RolloutMemberState.SKIPPED : RolloutMemberState.SUCCEEDED;
             case REFUSED, CANCELED, FAILED -> RolloutMemberState.FAILED;
         };
-        // etcd's log helps to explain a failure, but only if the operation touched etcd.
-        boolean touched = PhaseRules.mayHaveAffectedEtcd(operationView.kind(), operationView.phase());
-        List<String> logLines = state == RolloutMemberState.FAILED && touched ? readLogTail() : List.of();
-        report(rollout, Rollout.become(localMember, state, operationView, logLines, time.timestamp()));
+        // etcd's log can explain a failure only if the operation affected etcd.
+        boolean affectedEtcd = PhaseRules.mayHaveAffectedEtcd(operation.kind(), operation.phase());
+        List<String> logTail = state == RolloutMemberState.FAILED && affectedEtcd ? readLogTail() : List.of();
+        report(rollout, Rollout.withState(localMember, state, operation, logTail, time.timestamp()));
     }
 
-    /**
-     * Waits until this agent has finished what its earlier process left. If that takes too long, the member counts as
-     * failed.
-     */
-    private void awaitPendingWork(Rollout rollout, RolloutMemberView localMember, String blocker)
+    /** Waits for the work that a previous agent process left pending, and fails the member on timeout. */
+    private void awaitPendingWork(Rollout rollout, RolloutMemberView localMember, Notice blocker)
             throws CoordinationException {
         Duration timeout = deps.verifyTimeout()
                 .plusMillis(rollout.view().settleMillis())
                 .plus(rollout.view().hook() == null ? Duration.ZERO : deps.stepTimeout());
-        Deadline deadline = pendingWorkDeadline.orElseGet(() -> time.after(timeout));
-        pendingWorkDeadline = Optional.of(deadline);
-        String message = "its agent was restarted meanwhile, and has something to finish first: " + blocker;
-        if (!deadline.isExpired()) {
-            report(rollout, localMember, RolloutMemberState.RUNNING, message);
+        if (pendingWorkDeadline == null) {
+            pendingWorkDeadline = time.after(timeout);
+        }
+        if (!pendingWorkDeadline.isExpired()) {
+            report(
+                    rollout,
+                    localMember,
+                    RolloutMemberState.RUNNING,
+                    blocker.asCauseOf("The agent was restarted and is finishing its pending work."));
             return;
         }
-        pendingWorkDeadline = Optional.empty();
-        message += " (for " + timeout.toSeconds() + " s now)";
+        pendingWorkDeadline = null;
+        Notice notice = blocker.asCauseOf(
+                "The agent was restarted and did not finish its pending work within " + timeout.toSeconds() + " s.");
         report(
                 rollout,
-                Rollout.become(localMember, RolloutMemberState.FAILED, message, readLogTail(), time.timestamp()));
+                Rollout.withState(localMember, RolloutMemberState.FAILED, notice, readLogTail(), time.timestamp()));
     }
 
     /**
-     * Decides how a turn ended if the agent was restarted during it and has finished what was left. The journal shows
-     * whether the member was restarted. A new run of etcd alone proves nothing, because somebody else may have
-     * restarted it without any gates.
+     * Determines the result of a step that was interrupted by an agent restart. Only the checkpoint shows whether the
+     * operation restarted the member: a new invocation may also come from an external restart that bypassed the gates.
      */
     private void resolveInterruptedStep(Rollout rollout, RolloutMemberView localMember) throws CoordinationException {
         Optional<String> previousInvocationId = Optional.ofNullable(rollout.invocationId());
@@ -400,40 +335,31 @@ final class RolloutWorker {
                         && last.kind() == OperationKind.RESTART
                         && last.hasStopped(previousInvocationId));
         String hook = rollout.view().hook();
-        // Without a journal it is unknown whether the step ran. It is not repeated, because a host that loses its
-        // journal at each boot would reboot forever.
+        // Without a checkpoint, the hook may or may not have run. It is not repeated, because a host that loses its
+        // state directory on every boot would reboot forever.
         boolean hookMayHaveRun =
                 hook != null && (restart.isPresent() || !invocationId().equals(previousInvocationId));
-        boolean succeeded =
-                restart.filter(last -> last.state() == OperationState.SUCCEEDED).isPresent();
+        boolean succeeded = restart.isPresent() && restart.get().state() == OperationState.SUCCEEDED;
+        String label = Rollout.label(localMember);
         if (hookMayHaveRun && !succeeded) {
-            report(
-                    rollout,
-                    localMember,
-                    RolloutMemberState.FAILED,
-                    Rollout.label(localMember)
-                            + " was restarted, and so was its agent, so the result of the step " + hook
-                            + " is not known; see: etcd-agentctl operations; journalctl -u 'etcd-agent-hook@*'");
+            Notice notice = Notice.of("The result of hook " + hook + " is unknown, because both " + label
+                            + " and its agent were restarted.")
+                    .withNext("To list the operations", "etcd-agentctl operations")
+                    .withNext("To see the hook's output", "journalctl -u 'etcd-agent-hook@*'");
+            report(rollout, localMember, RolloutMemberState.FAILED, notice);
         } else if (restart.isPresent() && hasFailedVerification()) {
-            report(
-                    rollout,
-                    localMember,
-                    RolloutMemberState.FAILED,
-                    Rollout.label(localMember)
-                            + " was restarted, but failed its verification; on its host, run: etcd-agentctl diagnose");
+            Notice notice = Notice.of(label + " was restarted but failed verification.")
+                    .withNext("To find the cause", "etcd-agentctl diagnose");
+            report(rollout, localMember, RolloutMemberState.FAILED, notice);
         } else if (restart.isPresent()) {
             report(
                     rollout,
                     localMember,
                     RolloutMemberState.SUCCEEDED,
-                    Rollout.label(localMember) + " restarted and verified");
+                    Notice.of(label + " was restarted and verified."));
         } else {
-            // The member gets another turn, and the gates are checked again.
-            report(
-                    rollout,
-                    localMember,
-                    RolloutMemberState.PENDING,
-                    "its turn was interrupted before its result was known");
+            // The step is repeated, including its gates.
+            report(rollout, localMember, RolloutMemberState.PENDING, Notice.of("Interrupted. Will be retried."));
         }
     }
 
@@ -441,20 +367,22 @@ final class RolloutWorker {
         try {
             return deps.journal()
                     .read()
-                    .filter(OperationCheckpoint::hasFailedVerification)
-                    .isPresent();
+                    .map(OperationCheckpoint::hasFailedVerification)
+                    .orElse(false);
         } catch (OperationStoreException e) {
             return true;
         }
     }
 
-    /** Why this agent cannot accept an operation now. */
-    private Optional<String> blocker() {
+    /** Returns why this agent cannot accept an operation now, or empty if it can. */
+    private Optional<Notice> blocker() {
         Optional<OperationView> current = operations.current();
         if (current.isPresent()) {
-            return current.map(at -> "operation " + at.id() + " (" + at.kind().wireName() + ") is running there");
+            return Optional.of(Notice.of("Operation " + current.get().id() + " ("
+                    + current.get().kind().wireName() + ") is running on that node."));
         }
-        return Optional.of(operations.pendingWork().words()).filter(message -> !message.isEmpty());
+        PendingWork pendingWork = operations.pendingWork();
+        return pendingWork instanceof PendingWork.None ? Optional.empty() : Optional.of(Notice.of(pendingWork.words()));
     }
 
     private Optional<String> versionSkipReason(Rollout rollout) {
@@ -464,7 +392,7 @@ final class RolloutWorker {
                 version -> runningVersion().flatMap(current -> RolloutPlanner.versionSkipReason(current, version)));
     }
 
-    /** The version of etcd that this node's member runs; empty if it does not answer. */
+    /** Returns the etcd version of the local member, or empty if it is unreachable. */
     private Optional<EtcdVersion> runningVersion() {
         try {
             return EtcdVersion.parse(deps.localMember().status(STATUS_TIMEOUT).version());
@@ -489,14 +417,14 @@ final class RolloutWorker {
         }
     }
 
-    private void report(Rollout rollout, RolloutMemberView localMember, RolloutMemberState state, String message)
+    private void report(Rollout rollout, RolloutMemberView localMember, RolloutMemberState state, Notice notice)
             throws CoordinationException {
-        report(rollout, Rollout.become(localMember, state, message, List.of(), time.timestamp()));
+        report(rollout, Rollout.withState(localMember, state, notice, List.of(), time.timestamp()));
     }
 
-    /** Writes the state of this node's member. The next look shows whether that succeeded. */
+    /** Writes the state of the local member. A write that loses a race is repeated on the next poll. */
     private void report(Rollout rollout, RolloutMemberView localMember) throws CoordinationException {
-        Rollout updated = rollout.with(localMember);
+        Rollout updated = rollout.withMember(localMember);
         if (!updated.equals(rollout)) {
             store.write(updated);
         }

@@ -9,9 +9,10 @@ import io.etcdagent.daemon.operation.LocalNode;
 import io.etcdagent.daemon.operation.Operations;
 import io.etcdagent.daemon.operation.RequestRefusedException;
 import io.etcdagent.daemon.operation.RequestRefusedException.Reason;
+import io.etcdagent.daemon.time.DedupLogger;
 import io.etcdagent.daemon.time.Loop;
 import io.etcdagent.daemon.time.Time;
-import io.etcdagent.protocol.Problem.ConflictView;
+import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.RolloutRequest;
 import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.protocol.RolloutView;
@@ -21,58 +22,53 @@ import java.util.Optional;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.function.Consumer;
 import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * This agent's part in rollouts. A separate thread reads the newest rollout after every change and every few seconds,
- * and takes the next step. Operators can start, pause, resume and abort a rollout at any node, because that only
- * changes the rollout in etcd.
+ * The entry point for rollouts on this agent. A background thread reads the latest rollout on every change and every
+ * few seconds, and advances it. Rollouts can be started, paused, resumed and aborted on any node, because that only
+ * changes their state in etcd.
  */
 public final class Rollouts implements AutoCloseable {
 
     /**
-     * How long a member waits for a closed gate when its turn has come. A gate may stay closed for a moment after
-     * another member has come back, and the rollout must not fail because of that.
+     * How long a step waits for its gates to pass. A gate may fail briefly after the previous member has restarted,
+     * which must not fail the rollout.
      */
     public static final Duration DEFAULT_GATE_TIMEOUT = Duration.ofSeconds(60);
 
     private static final Logger log = LoggerFactory.getLogger(Rollouts.class);
     private static final Duration POLL_INTERVAL = Duration.ofSeconds(5);
 
-    /**
-     * The pause between looks of an agent that has just started. It will know its member in a moment, and cannot read
-     * anything from etcd before.
-     */
+    /** The poll interval until the local member is identified. Nothing can be read from etcd before that. */
     private static final Duration STARTUP_POLL_INTERVAL = Duration.ofMillis(300);
 
-    /** How often to try a change. It fails if an agent writes the progress of its member at the same time. */
+    /** A write fails if an agent concurrently reports the progress of its member. */
     private static final int MAX_WRITE_ATTEMPTS = 10;
 
     private final RolloutStore store;
     private final RolloutPlanner planner;
 
-    /** Used by the loop's thread. */
+    // Used only by the loop thread.
     private final RolloutWorker worker;
-
-    /** Used by the loop's thread. */
     private final EndedRollouts endedRollouts;
 
     private final Supplier<Optional<LocalNode>> node;
     private final Time time;
     private final Loop loop;
     private final Subscribers subscribers = new Subscribers();
+    private final DedupLogger statusLog = new DedupLogger(log);
+    private final DedupLogger errorLog = new DedupLogger(log);
 
-    /** Used by the loop's thread. */
-    private String told = "";
-
-    private volatile Optional<String> formatError = Optional.empty();
-    private volatile String lastError = "the rollout has not been read yet";
+    private volatile @Nullable String formatError;
+    private volatile @Nullable String lastError = "The rollout has not been read yet.";
 
     /**
-     * Does nothing before {@link #start}.
+     * Creates an instance that is idle until {@link #start}.
      *
-     * @param gateTimeout how long a member waits for a closed gate when its turn has come
+     * @param gateTimeout how long a step waits for its gates to pass
      */
     public Rollouts(
             RolloutStore store,
@@ -96,27 +92,24 @@ public final class Rollouts implements AutoCloseable {
     }
 
     /**
-     * Starts a rollout. From then on the agents carry it out by themselves. A dry run writes nothing, and returns what
-     * would be started now, with the planned order and every gate.
-     *
-     * @param key identifies repeated requests, if there is one
+     * Starts a rollout, which the agents then run on their own. A dry run writes nothing and returns the planned order
+     * and the results of all gates.
      */
     public RolloutView submit(RolloutRequest request, String requestedBy, Optional<IdempotencyKey> key)
             throws RequestRefusedException {
         LocalNode local = node.get()
-                .orElseThrow(() ->
-                        new RequestRefusedException(Reason.NOT_READY, "this agent does not know its own member yet"));
+                .orElseThrow(() -> new RequestRefusedException(
+                        Reason.NOT_READY, "The local etcd has not responded yet, so its member ID is unknown."));
         return request.dryRun()
                 ? planner.dryRun(local, request, requestedBy)
                 : onChanged(planner.start(local, request, requestedBy, key));
     }
 
     /**
-     * Pauses, resumes or aborts the current rollout. It stays as it is if it has that state already.
+     * Pauses, resumes or aborts the current rollout. Does nothing if it is already in the target state.
      *
-     * @param expectedId the ID of the expected rollout, if the caller named one
-     * @param pausedSince the time of the expected pause, if the caller named one
-     * @param requestedBy who requested it
+     * @param expectedId if present, the ID that the current rollout must have
+     * @param pausedSince if present, the time at which the current pause must have started
      */
     public RolloutView change(
             Optional<String> expectedId,
@@ -144,8 +137,7 @@ public final class Rollouts implements AutoCloseable {
         } catch (CoordinationException e) {
             throw new RequestRefusedException(Reason.NOT_READY, e.getMessage());
         }
-        throw new RequestRefusedException(
-                Reason.CONFLICT, "others keep changing the rollout at the same time; try again");
+        throw new RequestRefusedException(Reason.CONFLICT, "The rollout is being modified concurrently. Try again.");
     }
 
     /** Aborts this cluster's rollout if it is running or paused, and returns its ID. */
@@ -168,14 +160,10 @@ public final class Rollouts implements AutoCloseable {
 
     private Rollout current(Optional<String> expectedId) throws RequestRefusedException, CoordinationException {
         Rollout rollout = store.current()
-                .orElseThrow(
-                        () -> new RequestRefusedException(Reason.NOT_FOUND, "this cluster has never had a rollout"));
+                .orElseThrow(() -> new RequestRefusedException(Reason.NOT_FOUND, "This cluster has no rollouts."));
         if (expectedId.isPresent() && !expectedId.get().equals(rollout.id())) {
-            throw new RequestRefusedException(
-                    Reason.CONFLICT,
-                    "rollout " + expectedId.get() + " is not the current one, which is " + rollout.id()
-                            + "; see: etcd-agentctl rollout",
-                    ConflictView.of(rollout.view()));
+            throw rollout.conflict(
+                    Notice.of("The current rollout is " + rollout.id() + ", not " + expectedId.get() + "."));
         }
         Optional<LocalNode> local = node.get();
         if (local.isPresent() && !rollout.belongsTo(local.get().cluster())) {
@@ -191,33 +179,33 @@ public final class Rollouts implements AutoCloseable {
         return rollout.view(store.leader());
     }
 
-    /** The newest rollout as it was last seen; empty if what is in etcd cannot be understood. */
+    /** Returns the latest rollout as of the last poll, or empty if there is none or it cannot be parsed. */
     public Optional<RolloutView> latest() {
-        return subscribers.latest().filter(rollout -> formatError.isEmpty());
+        return formatError == null ? subscribers.latest() : Optional.empty();
     }
 
-    /** The rollout that is running or paused, as it was last seen. */
+    /** Returns the running or paused rollout as of the last poll. */
     public Optional<RolloutView> active() {
         return latest().filter(Rollouts::isActive);
     }
 
-    /** Why this agent cannot understand the newest rollout, and so ignores it; empty if it can. */
+    /** Returns why the latest rollout cannot be parsed and is therefore ignored, or empty if it can. */
     public Optional<String> formatError() {
-        return formatError;
+        return Optional.ofNullable(formatError);
     }
 
-    /** Why the last look could not read the rollout; empty if it could. */
-    public String lastError() {
-        return lastError;
+    /** Returns the error of the last poll, or empty if it succeeded. */
+    public Optional<String> lastError() {
+        return Optional.ofNullable(lastError);
     }
 
-    /** The last rollouts, newest first, read now. */
+    /** Reads the recent rollouts from etcd, latest first. */
     public List<RolloutView> history() throws CoordinationException {
         Optional<MemberId> leader = store.leader();
         return store.history().stream().map(rollout -> rollout.view(leader)).toList();
     }
 
-    /** The newest rollout of this cluster, read now. */
+    /** Reads the latest rollout of this cluster from etcd. */
     public Optional<RolloutView> read() throws CoordinationException {
         Optional<LocalNode> local = node.get();
         return store.current()
@@ -226,49 +214,46 @@ public final class Rollouts implements AutoCloseable {
                 .map(rollout -> rollout.view(store.leader()));
     }
 
-    /**
-     * The time since the last look began. If it exceeds the duration of a look and the pause after it, the thread is
-     * stuck.
-     */
+    /** Returns the time since the last poll started, which the watchdog uses to detect a stuck thread. */
     public Duration timeSinceProgress() {
         return loop.timeSinceProgress();
     }
 
     /**
-     * Gives the listener the newest rollout, then each change. It must return at once.
+     * Passes the latest rollout and every later change to the listener, which must not block.
      *
-     * @return removes the listener
+     * @return an action that unsubscribes the listener
      */
     public Runnable subscribe(Consumer<RolloutView> listener) {
         return subscribers.add(listener);
     }
 
-    /** Keeps the newest state of a rollout, and reports each state once to every follower. */
+    /** Holds the latest state of a rollout and publishes each state once to every subscriber. */
     static final class Subscribers {
 
         private final List<Consumer<RolloutView>> listeners = new CopyOnWriteArrayList<>();
 
-        // Guarded by "this", so that each follower receives the states in order.
-        private Optional<RolloutView> latest = Optional.empty();
+        // Guarded by "this", so that each subscriber receives the states in order.
+        private @Nullable RolloutView latest;
 
         synchronized Optional<RolloutView> latest() {
-            return latest;
+            return Optional.ofNullable(latest);
         }
 
-        /** A rollout that somebody has deleted is no longer shown. */
+        /** Discards the latest state after the rollout was deleted from etcd. */
         synchronized void clear() {
-            latest = Optional.empty();
+            latest = null;
         }
 
         synchronized void publish(RolloutView rollout) {
-            if (!latest.equals(Optional.of(rollout))) {
-                latest = Optional.of(rollout);
+            if (!rollout.equals(latest)) {
+                latest = rollout;
                 listeners.forEach(listener -> listener.accept(rollout));
             }
         }
 
         synchronized Runnable add(Consumer<RolloutView> listener) {
-            latest.ifPresent(listener);
+            latest().ifPresent(listener);
             listeners.add(listener);
             return () -> listeners.remove(listener);
         }
@@ -278,29 +263,26 @@ public final class Rollouts implements AutoCloseable {
         Optional<LocalNode> local = node.get();
         try {
             Optional<Rollout> rollout = store.currentCached();
-            // The cached rollout is good enough to see that there is nothing to do.
-            if (rollout.filter(cached -> !cached.view().isIdle()).isPresent()) {
+            // The cache is trusted only to show that there is nothing to do.
+            if (rollout.isPresent() && !rollout.get().view().isIdle()) {
                 rollout = store.current();
             }
             process(rollout, local);
-            lastError = "";
-            formatError = Optional.empty();
+            lastError = null;
+            formatError = null;
+            errorLog.reset();
         } catch (CoordinationException e) {
-            if (!e.getMessage().equals(lastError)) {
-                log.info("{}", e.getMessage());
-            }
+            errorLog.info("{}", e.getMessage());
             lastError = e.getMessage();
-            formatError = e instanceof CoordinationException.UnsupportedFormatException
-                    ? Optional.of(lastError)
-                    : Optional.empty();
+            formatError = e instanceof CoordinationException.UnsupportedFormatException ? e.getMessage() : null;
         } catch (RuntimeException e) {
-            lastError = "the rollout cannot be continued because of an internal error: " + e;
+            lastError = "Cannot continue the rollout because of an internal error: " + e;
             throw e;
         }
         return local.isPresent() ? POLL_INTERVAL : STARTUP_POLL_INTERVAL;
     }
 
-    /** Acts on what was read in this look, so that a missed event costs only one pause. */
+    /** Acts on the current state rather than on events, so that a missed event costs only one poll interval. */
     private void process(Optional<Rollout> current, Optional<LocalNode> local) throws CoordinationException {
         if (current.isEmpty()) {
             subscribers.clear();
@@ -308,7 +290,8 @@ public final class Rollouts implements AutoCloseable {
         }
         Rollout rollout = current.get();
         if (local.isPresent() && !rollout.belongsTo(local.get().cluster())) {
-            tell(rollout.describeClusterMismatch(local.get().cluster()));
+            statusLog.info(
+                    "{}", rollout.describeClusterMismatch(local.get().cluster()).text());
             return;
         }
         if (!rollout.isActive()) {
@@ -316,24 +299,17 @@ public final class Rollouts implements AutoCloseable {
         } else if (endedRollouts.contains(rollout.id())) {
             store.write(rollout.end(
                     RolloutState.ABORTED,
-                    "it had already ended, and came back with a restored snapshot",
+                    Notice.of(
+                            rollout.title() + " was aborted: it had already ended, but was restored from a snapshot."),
                     time.timestamp()));
             return;
         }
         Optional<MemberId> leader = rollout.view().isIdle() ? Optional.empty() : store.leader();
-        tell("rollout " + rollout.id() + " " + rollout.describeState() + ": "
-                + rollout.view().message());
+        // Every node logs each change, so that it can be found on any of them.
+        statusLog.info("{}", rollout.view().message());
         subscribers.publish(rollout.view(leader));
         if (local.isPresent()) {
-            worker.step(rollout, local.get().member(), leader);
-        }
-    }
-
-    /** Logs each change once on every node, so that it can be found on any of them. */
-    private void tell(String line) {
-        if (!line.equals(told)) {
-            told = line;
-            log.info("{}", line);
+            worker.advance(rollout, local.get().member(), leader);
         }
     }
 

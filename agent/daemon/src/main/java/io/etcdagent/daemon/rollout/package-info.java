@@ -1,6 +1,6 @@
 /**
- * Rollouts restart or defragment the members of the cluster one by one. They are stored in etcd, and the agents carry
- * them out: {@code Rollout} decides whose turn it is, and {@code RolloutWorker} takes the turn.
+ * Rollouts restart or defragment the members of a cluster one at a time. They are stored in etcd and run by the agents:
+ * {@code Rollout} determines the next member, and {@code RolloutWorker} runs that member's step.
  */
 @NullMarked
 package io.etcdagent.daemon.rollout;

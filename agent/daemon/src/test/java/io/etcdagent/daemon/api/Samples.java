@@ -190,8 +190,9 @@ public final class Samples {
                 List.of(),
                 Stream.of(members)
                         .map(member -> new RolloutMemberView(
-                                "1", "m1", member, null, "", null, null, List.of(), List.of(), null))
+                                "1", "m1", member, null, "", null, null, List.of(), List.of(), null, null))
                         .toList(),
-                revision);
+                revision,
+                null);
     }
 }

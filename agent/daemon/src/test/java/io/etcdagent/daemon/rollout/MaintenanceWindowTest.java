@@ -30,29 +30,29 @@ final class MaintenanceWindowTest {
         "2:00-5:00 UTC, 2026-11-28T05:00:00Z, 2026-11-29T02:00Z",
         "'wed,SATURDAY..Sun 02:00-05:00 UTC', 2026-11-23T12:00:00Z, 2026-11-25T02:00Z",
         "'wed,SATURDAY..Sun 02:00-05:00 UTC', 2026-11-29T03:00:00Z, open",
-        // A window over midnight belongs to the day on which it opens.
+        // A window that spans midnight belongs to the day on which it opens.
         "Fri 22:00-02:00 UTC, 2026-11-27T01:00:00Z, 2026-11-27T22:00Z",
         "Fri 22:00-02:00 UTC, 2026-11-28T01:59:59Z, open",
         "Fri 22:00-02:00 UTC, 2026-11-28T02:00:00Z, 2026-12-04T22:00Z",
         "Sat..Mon 00:00-00:00 UTC, 2026-11-30T23:59:59Z, open",
         "Sat..Mon 00:00-00:00 UTC, 2026-12-01T00:00:00Z, 2026-12-05T00:00Z",
-        // On 29 March the clocks go from 02:00 to 03:00.
+        // Daylight saving time starts on March 29: 02:00 becomes 03:00.
         "Sun 02:30-04:00 Europe/Berlin, 2026-03-29T00:59:59Z, 2026-03-29T03:30+02:00",
         "Sun 02:30-04:00 Europe/Berlin, 2026-03-29T01:59:59Z, open",
         "Sun 02:30-04:00 Europe/Berlin, 2026-03-29T02:00:00Z, 2026-04-05T02:30+02:00",
         "Sun 02:00-03:00 Europe/Berlin, 2026-03-28T12:00:00Z, 2026-04-05T02:00+02:00",
-        // On 25 October they go from 03:00 back to 02:00.
+        // Daylight saving time ends on October 25: 03:00 becomes 02:00.
         "Sun 02:00-03:00 Europe/Berlin, 2026-10-25T00:00:00Z, open",
         "Sun 02:00-03:00 Europe/Berlin, 2026-10-25T01:59:59Z, open",
         "Sun 02:00-03:00 Europe/Berlin, 2026-10-25T02:00:00Z, 2026-11-01T02:00+01:00",
         "Sun 01:00-02:30 Europe/Berlin, 2026-10-25T00:30:00Z, 2026-11-01T01:00+01:00"
     })
-    void itIsOpenOrOpensNext(String text, Instant now, String expected) {
+    void nextOpening_returnsStartOfNextWindowOrEmptyIfOpen(String text, Instant now, String expected) {
         assertEquals(
                 expected,
                 MaintenanceWindow.parse(text)
                         .nextOpening(now)
-                        .map(opens -> opens.toOffsetDateTime().toString())
+                        .map(opening -> opening.toOffsetDateTime().toString())
                         .orElse("open"));
     }
 
@@ -71,16 +71,16 @@ final class MaintenanceWindowTest {
                 "Sat *-*-1..7 02:00-05:00",
                 "02:00-05:00 Europe/Nowhere"
             })
-    void whatIsNoneIsRefusedWithExamples(String text) {
+    void parse_invalidText_throwsWithExamples(String text) {
         String message = String.valueOf(assertThrows(DateTimeException.class, () -> MaintenanceWindow.parse(text))
                 .getMessage());
 
-        assertTrue(message.startsWith("'" + text + "' is not a maintenance window ("), message);
-        assertTrue(message.contains("use for example 'Sat 02:00-05:00'"), message);
+        assertTrue(message.startsWith("Invalid maintenance window '" + text + "': "), message);
+        assertTrue(message.contains("Examples: 'Sat 02:00-05:00'"), message);
     }
 
     @Test
-    void withoutATimeZoneItIsInThatOfThisHost() throws Exception {
+    void parse_noTimeZone_usesHostZone() throws Exception {
         Path localTime = directory.resolve("localtime");
         assertEquals(
                 "Sat 02:00-05:00 UTC",

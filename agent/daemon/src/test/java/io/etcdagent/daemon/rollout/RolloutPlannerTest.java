@@ -12,10 +12,9 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.Test;
 
-/** Tests which members a rollout includes, in which order, and why. */
 final class RolloutPlannerTest {
 
-    /** One of the three voters has been upgraded; m1 leads. */
+    /** m1 is the leader, and m2 has already been upgraded. */
     private final ClusterFixture cluster = ClusterFixture.of(3).learner(4).version(2, "3.5.16");
 
     private List<RolloutMemberView> plan(@Nullable List<String> members, @Nullable String olderThan)
@@ -31,63 +30,65 @@ final class RolloutPlannerTest {
         return members.stream().map(RolloutMemberView::name).toList();
     }
 
-    private String refusalMessage(List<String> members) {
+    private List<String> refusalDetails(List<String> members) {
         RequestRefusedException exception = assertThrows(RequestRefusedException.class, () -> plan(members, null));
         assertEquals(RequestRefusedException.Reason.UNSUPPORTED, exception.reason());
-        return exception.words();
+        assertEquals("Rollout refused. Nothing was started.", exception.notice().summary());
+        return exception.notice().details();
     }
 
     @Test
-    void everyVoterIsMeantFollowersByIdTheLeaderLast() throws RequestRefusedException {
+    void planMembers_default_ordersVotersByIdWithLeaderLast() throws RequestRefusedException {
         List<RolloutMemberView> plan = plan(null, null);
 
         assertEquals(List.of("m2", "m3", "m1"), names(plan));
         assertEquals(
                 List.of(
-                        "follower, by id",
-                        "follower, by id",
-                        "last: it is the leader now, and transfers leadership before it is stopped"),
+                        "Follower: ordered by ID.",
+                        "Follower: ordered by ID.",
+                        "Current leader: goes last, after transferring leadership."),
                 plan.stream().map(RolloutMemberView::message).toList());
     }
 
     @Test
-    void thoseNamedByNameOrIdAreMeantOnceEach() throws RequestRefusedException {
+    void planMembers_namesAndIds_removesDuplicates() throws RequestRefusedException {
         assertEquals(List.of("m3", "m1"), names(plan(List.of("m1", "8000000000000003", "m3"), null)));
     }
 
     @Test
-    void whoIsNoMemberOrNoVoterIsNamed() {
+    void planMembers_unknownMemberOrLearner_isRefused() {
         assertEquals(
-                "no member is called m9; the members are m1 (8000000000000001), m2 (8000000000000002), m3"
-                        + " (8000000000000003), m4 (8000000000000004); nothing was started",
-                refusalMessage(List.of("m9")));
+                List.of("No member is named m9. Members: m1 (8000000000000001), m2 (8000000000000002), m3"
+                        + " (8000000000000003), m4 (8000000000000004)."),
+                refusalDetails(List.of("m9")));
         assertEquals(
-                "m4 (8000000000000004) is a learner, and a rollout is for voters only; nothing was started",
-                refusalMessage(List.of("m4")));
+                List.of("m4 (8000000000000004) is a learner. Rollouts include only voters."),
+                refusalDetails(List.of("m4")));
     }
 
     @Test
-    void membersOfTheSameNameAreTakenByIdOnly() {
+    void planMembers_ambiguousName_isRefused() {
         cluster.voter(5, "m3");
 
-        assertEquals(
-                "several members are called m3", refusalMessage(List.of("m3")).split(";", 2)[0]);
+        String detail = refusalDetails(List.of("m3")).get(0);
+
+        assertTrue(detail.startsWith("Several members are named m3."), detail);
     }
 
     @Test
-    void whatRunsThatVersionIsSkippedAndSaysSo() throws RequestRefusedException {
+    void planMembers_versionNotOlder_skipsMember() throws RequestRefusedException {
         List<RolloutMemberView> plan = plan(null, "3.5");
 
         assertEquals(
                 List.of(RolloutMemberState.SKIPPED, RolloutMemberState.PENDING, RolloutMemberState.PENDING),
                 plan.stream().map(RolloutMemberView::state).toList());
         assertEquals(
-                "it runs etcd 3.5.16, which is not older than 3.5.0",
+                "Already runs etcd 3.5.16, which is not older than 3.5.0.",
                 plan.get(0).message());
     }
 
     @Test
-    void aVersionThatNobodyKnowsIsNotGuessed() {
+    void planMembers_unknownVersion_isRefused() {
         cluster.unreachable(3);
 
         RequestRefusedException exception = assertThrows(RequestRefusedException.class, () -> plan(null, "3.5.0"));

@@ -27,7 +27,7 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
 
-/** Tests rollouts in a real etcd: a write succeeds only if its author has seen the newest state. */
+/** Tests the compare-and-swap semantics of {@link RolloutStore} against a real etcd. */
 @ExtendWith(SharedClusterExtension.class)
 final class RolloutStoreIT {
 
@@ -67,22 +67,21 @@ final class RolloutStoreIT {
     }
 
     @Test
-    void whatIsWrittenIsGivenAsItStandsInEtcd() throws CoordinationException {
+    void write_returnsStoredRollout() throws CoordinationException {
         Rollout created = create("r1");
         assertEquals(created, current());
         assertEquals(created, store.currentCached().orElseThrow());
 
         Rollout updated = RolloutFixture.withMemberState(created, M1, RolloutMemberState.RUNNING, 1);
-        Rollout started = store.write(updated.with(updated.member(M1).orElseThrow(), "run-1"))
-                .orElseThrow();
+        Rollout started = store.write(updated.withInvocationId("invocation-1")).orElseThrow();
 
         assertEquals(started, current());
-        assertEquals("run-1", started.invocationId());
+        assertEquals("invocation-1", started.invocationId());
         assertTrue(started.view().revision() > created.view().revision());
     }
 
     @Test
-    void ofTwoThatAreDeclaredAtOnceOneIsCurrent() throws Exception {
+    void create_concurrently_onlyFirstSucceeds() throws Exception {
         long pointerRevision = store.pointerRevision();
         create("r1");
 
@@ -92,21 +91,21 @@ final class RolloutStoreIT {
     }
 
     @Test
-    void aTurnIsTakenOnceAndNotAfterAPause() throws Exception {
+    void write_staleRevision_fails() throws Exception {
         Rollout rollout = create("r1");
         Rollout started = startStep(rollout, 1).orElseThrow();
-        assertEquals(Optional.empty(), startStep(rollout, 2), "by what was seen before the first turn");
+        assertEquals(Optional.empty(), startStep(rollout, 2), "a write based on a stale read must fail");
 
-        store.write(started.transitionTo(RolloutState.PAUSED, "uid 0", "the pager", RolloutFixture.NOW));
+        store.write(started.transitionTo(RolloutState.PAUSED, "uid 0", "incident", RolloutFixture.NOW));
 
         assertEquals(Optional.empty(), startStep(started, 2));
         assertEquals(
                 RolloutMemberState.PENDING, current().member(M2).orElseThrow().state());
     }
 
-    /** etcd refuses the second of two attempts because of what the first one wrote. */
+    /** The second attempt fails its condition because the first one succeeded. */
     @Test
-    void aWriteThatIsSentTwiceIsMade() throws CoordinationException {
+    void writeAndCreate_retried_areIdempotent() throws CoordinationException {
         Rollout updated = RolloutFixture.withMemberState(create("r1"), M1, RolloutMemberState.RUNNING, 1);
         Optional<Rollout> first = store.write(updated);
 
@@ -119,7 +118,7 @@ final class RolloutStoreIT {
     }
 
     @Test
-    void theLastTenAreRememberedAndNoKeyOfOlderOnesIsLeft() throws Exception {
+    void create_historyFull_deletesOldestRollouts() throws Exception {
         for (int i = 1; i <= 13; i++) {
             create("r" + i);
         }
@@ -134,7 +133,7 @@ final class RolloutStoreIT {
     }
 
     @Test
-    void aRolloutOfANewerVersionIsNotReadAndOlderOnesStillAre() throws Exception {
+    void read_newerFormat_failsForThatRolloutOnly() throws Exception {
         create("r1");
         etcd.commit(
                 Transaction.begin()

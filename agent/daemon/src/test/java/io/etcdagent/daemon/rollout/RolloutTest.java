@@ -5,6 +5,7 @@ import static io.etcdagent.daemon.rollout.RolloutFixture.M1;
 import static io.etcdagent.daemon.rollout.RolloutFixture.M2;
 import static io.etcdagent.daemon.rollout.RolloutFixture.M3;
 import static io.etcdagent.daemon.rollout.RolloutFixture.NOW;
+import static io.etcdagent.daemon.rollout.RolloutFixture.withMemberState;
 import static io.etcdagent.protocol.RolloutView.RolloutMemberState.FAILED;
 import static io.etcdagent.protocol.RolloutView.RolloutMemberState.PENDING;
 import static io.etcdagent.protocol.RolloutView.RolloutMemberState.RUNNING;
@@ -33,7 +34,6 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 
-/** Tests the rules of a rollout. */
 final class RolloutTest {
 
     private static final Optional<MemberId> NO_LEADER = Optional.empty();
@@ -42,15 +42,11 @@ final class RolloutTest {
 
     private static Rollout withStates(
             Rollout rollout, RolloutMemberState m1, RolloutMemberState m2, RolloutMemberState m3) {
-        return RolloutFixture.withMemberState(
-                RolloutFixture.withMemberState(RolloutFixture.withMemberState(rollout, M1, m1, 1), M2, m2, 2),
-                M3,
-                m3,
-                3);
+        return withMemberState(withMemberState(withMemberState(rollout, M1, m1, 1), M2, m2, 2), M3, m3, 3);
     }
 
     private static String nextMember(Rollout rollout, Optional<MemberId> leader) {
-        return rollout.nextMember(leader).map(RolloutMemberView::name).orElse("nobody");
+        return rollout.nextMember(leader).map(RolloutMemberView::name).orElse("none");
     }
 
     private static List<String> order(Rollout rollout, Optional<MemberId> leader) {
@@ -60,69 +56,64 @@ final class RolloutTest {
     }
 
     @Test
-    void followersComeByIdAsUnsignedNumberAndWhoeverLeadsNowLast() {
+    void nextMember_ordersByUnsignedIdWithCurrentLeaderLast() {
         assertEquals(List.of("m1", "m2", "m3"), order(initial, NO_LEADER));
         assertEquals("m1", nextMember(initial, NO_LEADER));
         assertEquals(List.of("m2", "m3", "m1"), order(initial, Optional.of(M1)));
         assertEquals("m2", nextMember(initial, Optional.of(M1)));
 
-        Rollout later = RolloutFixture.withMemberState(initial, M2, SUCCEEDED, 1);
-        assertEquals("m1", nextMember(later, Optional.of(M3)), "not the leader of the beginning");
+        Rollout later = withMemberState(initial, M2, SUCCEEDED, 1);
+        assertEquals("m1", nextMember(later, Optional.of(M3)), "the current leader goes last");
     }
 
     @Test
-    void thoseThatHaveBegunStandFirstAsTheyBeganAndTheOneAtWorkHasTheTurn() {
-        Rollout started = RolloutFixture.withMemberState(
-                RolloutFixture.withMemberState(initial, M3, SUCCEEDED, 1), M2, RUNNING, 2);
+    void nextMember_startedMembersComeFirst() {
+        Rollout started = withMemberState(withMemberState(initial, M3, SUCCEEDED, 1), M2, RUNNING, 2);
 
         assertEquals(List.of("m3", "m2", "m1"), order(started, Optional.of(M2)));
-        assertEquals("m2", nextMember(started, Optional.of(M2)), "even when it leads");
+        assertEquals("m2", nextMember(started, Optional.of(M2)), "a running member stays next even as leader");
         assertEquals(
                 "m3",
-                nextMember(
-                        RolloutFixture.withMemberState(
-                                RolloutFixture.withMemberState(initial, M1, SKIPPED, 1), M2, SUCCEEDED, 2),
-                        NO_LEADER));
-        assertEquals("nobody", nextMember(withStates(initial, SUCCEEDED, SUCCEEDED, SUCCEEDED), NO_LEADER));
+                nextMember(withMemberState(withMemberState(initial, M1, SKIPPED, 1), M2, SUCCEEDED, 2), NO_LEADER));
+        assertEquals("none", nextMember(withStates(initial, SUCCEEDED, SUCCEEDED, SUCCEEDED), NO_LEADER));
     }
 
     @Test
-    void afterMoreFailuresThanItsBudgetItIsNobodysTurnNotEvenTheOneAtWorks() {
+    void nextMember_failureBudgetExceeded_isEmpty() {
         assertEquals(
-                "nobody",
-                nextMember(
-                        RolloutFixture.withMemberState(
-                                RolloutFixture.withMemberState(initial, M1, FAILED, 1), M2, RUNNING, 2),
-                        NO_LEADER));
+                "none",
+                nextMember(withMemberState(withMemberState(initial, M1, FAILED, 1), M2, RUNNING, 2), NO_LEADER));
 
-        Rollout lenient = RolloutFixture.withMemberState(RolloutFixture.rollout("r1", 1), M1, FAILED, 1);
+        Rollout lenient = withMemberState(RolloutFixture.rollout("r1", 1), M1, FAILED, 1);
         assertEquals("m2", nextMember(lenient, NO_LEADER));
-        assertEquals("nobody", nextMember(RolloutFixture.withMemberState(lenient, M2, FAILED, 2), NO_LEADER));
+        assertEquals("none", nextMember(withMemberState(lenient, M2, FAILED, 2), NO_LEADER));
     }
 
     @Test
-    void nothingIsConcludedWhileThereIsWorkLeft() {
+    void conclude_membersRemaining_changesNothing() {
         assertEquals(initial, initial.conclude(NOW));
         Rollout almostDone = withStates(initial, SUCCEEDED, SUCCEEDED, RUNNING);
         assertEquals(almostDone, almostDone.conclude(NOW));
     }
 
     @Test
-    void itHasSucceededWhenAllHaveAndWhatWasSkippedIsToldApart() {
+    void conclude_noFailures_succeedsAndCountsSkippedMembers() {
         Rollout done = withStates(initial, SUCCEEDED, SUCCEEDED, SUCCEEDED).conclude(NOW);
         assertEquals(RolloutState.SUCCEEDED, done.view().state());
-        assertEquals("3 of 3 members restarted and verified", done.view().message());
+        assertEquals(
+                "Rolling restart r1 succeeded: 3 of 3 members restarted and verified.",
+                done.view().message());
         assertEquals(NOW, done.view().endedAt());
         assertSame(done, done.conclude("later"));
 
         assertEquals(
-                "2 of 3 members restarted and verified; the others were skipped",
+                "Rolling restart r1 succeeded: 2 of 3 members restarted and verified, 1 skipped.",
                 withStates(initial, SUCCEEDED, SKIPPED, SUCCEEDED)
                         .conclude(NOW)
                         .view()
                         .message());
         assertEquals(
-                "there was nothing to do: all members were skipped",
+                "Rolling restart r1 succeeded: all members were skipped.",
                 withStates(initial, SKIPPED, SKIPPED, SKIPPED)
                         .conclude(NOW)
                         .view()
@@ -130,37 +121,36 @@ final class RolloutTest {
     }
 
     @Test
-    void aFailureBeyondTheBudgetPausesItAndSaysWhoAndWhy() {
-        Rollout paused = RolloutFixture.withMemberState(
-                        RolloutFixture.withMemberState(initial, M1, SUCCEEDED, 1), M2, FAILED, 2)
+    void conclude_failureBudgetExceeded_pausesWithCause() {
+        Rollout paused = withMemberState(withMemberState(initial, M1, SUCCEEDED, 1), M2, FAILED, 2)
                 .conclude(NOW);
 
         assertEquals(RolloutState.PAUSED, paused.view().state());
         assertEquals(
-                "paused, no further member is stopped: m2 (22) failed: words of m2",
+                "Rolling restart r1 was paused automatically: m2 (22) failed. Status of m2.",
                 paused.view().message());
         assertEquals(
-                new RolloutPause("the agents, because of a failure", "m2 (22) failed: words of m2", NOW),
+                new RolloutPause(null, "m2 (22) failed. Status of m2.", NOW),
                 paused.view().pause());
-        assertSame(paused, paused.conclude("later"), "not paused again");
+        assertSame(paused, paused.conclude("later"), "must not be paused twice");
     }
 
     @Test
-    void withinTheBudgetItGoesOnAndSaysAtTheEndWhatFailed() {
-        Rollout oneFailed = RolloutFixture.withMemberState(
-                RolloutFixture.withMemberState(RolloutFixture.rollout("r1", 1), M1, FAILED, 1), M2, SUCCEEDED, 2);
+    void conclude_failureWithinBudget_failsAtTheEnd() {
+        Rollout oneFailed =
+                withMemberState(withMemberState(RolloutFixture.rollout("r1", 1), M1, FAILED, 1), M2, SUCCEEDED, 2);
         assertEquals(oneFailed, oneFailed.conclude(NOW));
 
-        Rollout ended =
-                RolloutFixture.withMemberState(oneFailed, M3, SUCCEEDED, 3).conclude(NOW);
+        Rollout ended = withMemberState(oneFailed, M3, SUCCEEDED, 3).conclude(NOW);
         assertEquals(RolloutState.FAILED, ended.view().state());
-        assertEquals("ended, but m1 (11) failed: words of m1", ended.view().message());
+        assertEquals(
+                "Rolling restart r1 failed on m1 (11). Status of m1.",
+                ended.view().message());
     }
 
     @Test
-    void aPausedOneEndsWhenNothingIsLeftToDo() throws Exception {
-        Rollout paused = RolloutFixture.withMemberState(initial, M1, RUNNING, 1)
-                .transitionTo(RolloutState.PAUSED, "uid 0", "", NOW);
+    void conclude_pausedWithAllMembersFinished_succeeds() throws Exception {
+        Rollout paused = withMemberState(initial, M1, RUNNING, 1).transitionTo(RolloutState.PAUSED, "uid 0", "", NOW);
         assertFalse(paused.view().isIdle());
 
         Rollout ended = withStates(paused, SUCCEEDED, SUCCEEDED, SUCCEEDED).conclude(NOW);
@@ -177,93 +167,97 @@ final class RolloutTest {
     }
 
     @Test
-    void aMemberThatJoinedIsNotedOnceAndLeftAlone() {
+    void reconcile_newMember_isExcludedAndNotedOnce() {
         MemberList grown = cluster(M1, M2, M3, EXCLUDED, new MemberId(0x77));
         assertEquals(initial, initial.reconcile(cluster(M1, M2, M3, EXCLUDED), NOW));
 
         Rollout reconciled = initial.reconcile(grown, NOW);
 
         assertEquals(
-                List.of("name-77 (77) joined the cluster after the rollout had begun (noted " + NOW
-                        + "): it is left alone"),
+                List.of("name-77 (77) joined the cluster during the rollout and is not included (detected at " + NOW
+                        + ")."),
                 reconciled.view().notes());
         assertEquals(initial.view().members(), reconciled.view().members());
         assertEquals(reconciled, reconciled.reconcile(grown, "later"));
     }
 
     @Test
-    void aMemberThatWasRemovedIsSkippedAndNotedUnlessItWasDone() {
-        Rollout started = RolloutFixture.withMemberState(
-                RolloutFixture.withMemberState(initial, M1, SUCCEEDED, 1), M2, RUNNING, 2);
+    void reconcile_removedMember_isSkippedUnlessFinished() {
+        Rollout started = withMemberState(withMemberState(initial, M1, SUCCEEDED, 1), M2, RUNNING, 2);
 
         Rollout reconciled = started.reconcile(cluster(M3, EXCLUDED), NOW);
 
         assertEquals(SUCCEEDED, reconciled.member(M1).orElseThrow().state());
         assertEquals(SKIPPED, reconciled.member(M2).orElseThrow().state());
         assertEquals(
-                List.of("m2 (22) was removed from the cluster (noted " + NOW + "): it is skipped"),
+                List.of("m2 (22) was removed from the cluster and is skipped (detected at " + NOW + ")."),
                 reconciled.view().notes());
     }
 
     @Test
-    void aPauseHasAnOwnerAReasonAndATimeAndIsThereOnce() throws Exception {
-        Rollout paused = initial.transitionTo(RolloutState.PAUSED, "uid 0", "the pager", NOW);
+    void pause_recordsRequesterAndIsIdempotent() throws Exception {
+        Rollout paused = initial.transitionTo(RolloutState.PAUSED, "uid 0", "incident", NOW);
 
         assertEquals(
-                "paused by uid 0: the pager; no further member is stopped",
+                "Rolling restart r1 was paused by uid 0. Reason: incident.",
                 paused.view().message());
-        assertEquals(new RolloutPause("uid 0", "the pager", NOW), paused.view().pause());
+        assertEquals(new RolloutPause("uid 0", "incident", NOW), paused.view().pause());
         assertTrue(paused.view().isIdle());
-        assertSame(paused, paused.transitionTo(RolloutState.PAUSED, "uid 1", "another", "later"));
+        assertSame(paused, paused.transitionTo(RolloutState.PAUSED, "uid 1", "other reason", "later"));
     }
 
     @Test
-    void resumeGivesWhatFailedAnotherTryAndForgetsThePause() throws Exception {
-        Rollout paused = RolloutFixture.withMemberState(
-                        RolloutFixture.withMemberState(initial, M1, SUCCEEDED, 1), M2, FAILED, 2)
+    void resume_retriesFailedMembersAndClearsPause() throws Exception {
+        Rollout paused = withMemberState(withMemberState(initial, M1, SUCCEEDED, 1), M2, FAILED, 2)
                 .conclude(NOW);
 
         Rollout resumed = paused.transitionTo(RolloutState.RUNNING, "uid 1", "repaired", NOW);
 
-        assertEquals("resumed by uid 1: repaired", resumed.view().message());
+        assertEquals(
+                "Rolling restart r1 was resumed by uid 1. Reason: repaired.",
+                resumed.view().message());
         assertNull(resumed.view().pause());
         RolloutMemberView retried = resumed.member(M2).orElseThrow();
         assertEquals(PENDING, retried.state());
-        assertEquals("to be tried again", retried.message());
+        assertEquals("Will be retried.", retried.message());
         assertNull(retried.startedAt());
         assertEquals(SUCCEEDED, resumed.member(M1).orElseThrow().state());
         assertSame(resumed, resumed.transitionTo(RolloutState.RUNNING, "uid 1", "", "later"));
     }
 
-    /** For instance by a client that did not receive the answer to its first resume. */
+    /** Happens when a client retries a resume whose response was lost. */
     @Test
-    void aPauseThatNobodyHasSeenIsNotEnded() throws Exception {
-        Rollout paused = RolloutFixture.withMemberState(initial, M2, FAILED, 2).conclude("first");
+    void requirePausedSince_pausedAgain_isRefused() throws Exception {
+        Rollout paused = withMemberState(initial, M2, FAILED, 2).conclude("first");
         paused.requirePausedSince("first");
         Rollout resumed = paused.transitionTo(RolloutState.RUNNING, "uid 1", "", NOW);
         resumed.requirePausedSince("first");
 
-        Rollout pausedAgain =
-                RolloutFixture.withMemberState(resumed, M2, FAILED, 3).conclude("second");
+        Rollout pausedAgain = withMemberState(resumed, M2, FAILED, 3).conclude("second");
 
         RequestRefusedException exception =
                 assertThrows(RequestRefusedException.class, () -> pausedAgain.requirePausedSince("first"));
-        assertTrue(exception.words().startsWith("rollout r1 was paused again at second ("), exception.words());
+        assertEquals(
+                "Rolling restart r1 was paused again at second.",
+                exception.notice().summary());
     }
 
     @ParameterizedTest
     @EnumSource(names = {"PAUSED", "RUNNING"})
-    void whatIsOverIsNotChangedAnyMore(RolloutState target) throws Exception {
-        Rollout aborted = initial.transitionTo(RolloutState.ABORTED, "uid 0", "enough", NOW);
-        assertEquals("aborted by uid 0: enough", aborted.view().message());
+    void transitionTo_rolloutEnded_isRefused(RolloutState target) throws Exception {
+        Rollout aborted = initial.transitionTo(RolloutState.ABORTED, "uid 0", "wrong version", NOW);
+        assertEquals(
+                "Rolling restart r1 was aborted by uid 0. Reason: wrong version.",
+                aborted.view().message());
         assertEquals(NOW, aborted.view().endedAt());
 
         RequestRefusedException exception =
                 assertThrows(RequestRefusedException.class, () -> aborted.transitionTo(target, "uid 0", "", "later"));
 
         assertEquals(RequestRefusedException.Reason.CONFLICT, exception.reason());
-        assertTrue(
-                exception.words().startsWith("rollout r1 was aborted (aborted by uid 0: enough)"), exception.words());
+        assertEquals(
+                "Rolling restart r1 has already ended (aborted) and cannot be changed.",
+                exception.notice().summary());
         assertSame(aborted, aborted.transitionTo(RolloutState.ABORTED, "uid 0", "", "later"));
     }
 }

@@ -9,7 +9,7 @@ import java.util.List;
 import java.util.Optional;
 import org.junit.jupiter.api.Test;
 
-/** Tests the followers of a rollout. */
+/** Tests {@link Rollouts.Subscribers}. */
 final class RolloutsTest {
 
     private static final RolloutView INITIAL = RolloutFixture.rollout("r1", 0).view();
@@ -21,7 +21,7 @@ final class RolloutsTest {
     private final List<RolloutView> received = new ArrayList<>();
 
     @Test
-    void whoeverComesLaterHearsTheNewestViewAtOnceAndTheSameAgainIsNoNews() {
+    void add_replaysLatestStateAndSkipsDuplicates() {
         subscribers.publish(INITIAL);
         subscribers.publish(STARTED);
         subscribers.add(received::add);
@@ -32,9 +32,9 @@ final class RolloutsTest {
         assertEquals(Optional.of(INITIAL), subscribers.latest());
     }
 
-    /** For instance by somebody who deletes the agents' keys in etcd to start over. */
+    /** Happens when an operator deletes the agents' keys from etcd. */
     @Test
-    void whatWasDeletedIsNotShownAnyMore() {
+    void clear_discardsLatestState() {
         subscribers.publish(STARTED);
 
         subscribers.clear();
@@ -45,7 +45,7 @@ final class RolloutsTest {
     }
 
     @Test
-    void whoeverHasGoneHearsNothingMoreAndMayGoWhileItIsTold() {
+    void unsubscribe_duringPublish_stopsOnlyThatSubscriber() {
         List<Runnable> unsubscribe = new ArrayList<>();
         unsubscribe.add(subscribers.add(view -> {
             received.add(view);

@@ -20,7 +20,6 @@ import java.util.List;
 import java.util.Optional;
 import org.junit.jupiter.api.Test;
 
-/** Tests when a rollout is paused because nobody takes its next step. The test controls the clock. */
 final class StallDetectorTest {
 
     private static final Duration POLL_INTERVAL = Duration.ofSeconds(5);
@@ -29,15 +28,15 @@ final class StallDetectorTest {
     private final List<AgentView> agents = new ArrayList<>();
     private long nanos;
     private Instant wallClock = Instant.parse("2026-11-23T14:00:00Z");
-    private final RolloutWorker.StallDetector detector =
-            new RolloutWorker.StallDetector(REBOOT_TIMEOUT, new FakeTime(() -> nanos, () -> wallClock));
+    private final StallDetector detector =
+            new StallDetector(REBOOT_TIMEOUT, new FakeTime(() -> nanos, () -> wallClock));
     private Rollout rollout = RolloutFixture.rollout("r1", 0).withRevision(7);
 
     private void registerAgent(MemberId member) {
         agents.add(new AgentView(member.hex(), "m", "host-" + member.hex(), "0.9", "now"));
     }
 
-    /** Looks every few seconds for this long, and returns whether the rollout must be paused by then. */
+    /** Polls for the given duration and returns whether the detector paused the rollout. */
     private boolean pausesWithin(Duration duration) {
         for (Duration elapsed = Duration.ZERO; elapsed.compareTo(duration) < 0; elapsed = elapsed.plus(POLL_INTERVAL)) {
             if (!poll().equals(rollout)) {
@@ -54,44 +53,45 @@ final class StallDetectorTest {
     }
 
     @Test
-    void aMemberWhoseAgentIsGonePausesItAfterThreeMinutes() {
+    void agentMissing_pausesAfterThreeMinutes() {
         registerAgent(M2);
         assertFalse(pausesWithin(Duration.ofSeconds(175)));
         assertTrue(pausesWithin(POLL_INTERVAL));
 
         assertEquals(RolloutState.PAUSED, poll().view().state());
         assertEquals(
-                "paused, no further member is stopped: it is the turn of m1 (11), but its agent is not running; start"
-                        + " it there: systemctl start etcd-agent",
-                poll().view().message());
+                Notice.of("Rolling restart r1 was paused automatically: m1 (11) has no running agent.")
+                        .withNext("On its host, run", "systemctl start etcd-agent"),
+                poll().view().notice());
     }
 
     @Test
-    void anAgentThatIsThereAndDoesNotBeginPausesItTooAndIsNamed() {
+    void agentDoesNotStartStep_pausesAndNamesHost() {
         registerAgent(M1);
 
         assertTrue(pausesWithin(Duration.ofMinutes(3)));
         assertEquals(
-                "paused, no further member is stopped: it is the turn of m1 (11), but its agent on host-11 (version"
-                        + " 0.9) has not begun for 3 min; see there: journalctl -u etcd-agent",
-                poll().view().message());
+                Notice.of("Rolling restart r1 was paused automatically: m1 (11) did not start its step within 3 min.")
+                        .withDetail("Its agent (version 0.9) is running on host-11.")
+                        .withNext("On host-11, run", "journalctl -u etcd-agent"),
+                poll().view().notice());
     }
 
     @Test
-    void anAgentAtWorkMayTakeAsLongAsItTakesAndIsMissedOnceItIsGone() {
+    void stepInProgress_pausesOnlyAfterAgentDisappears() {
         rollout = RolloutFixture.withMemberState(rollout, M1, RolloutMemberState.RUNNING, 1);
         registerAgent(M1);
         assertFalse(pausesWithin(Duration.ofHours(1)));
 
         agents.clear();
-        assertFalse(pausesWithin(Duration.ofSeconds(170)), "it may only be restarted");
+        assertFalse(pausesWithin(Duration.ofSeconds(170)), "the agent may just be restarting");
         assertTrue(pausesWithin(Duration.ofSeconds(10)));
     }
 
     @Test
-    void aHostThatIsRebootedMayBeAwayForLongerAndIsThenToBeLookedAt() {
+    void hostRebooting_usesRebootTimeout() {
         rollout = RolloutFixture.rollout("r1", 0, "reboot")
-                .with(new RolloutMemberView(
+                .withMember(new RolloutMemberView(
                         M1.hex(),
                         "m1",
                         RolloutMemberState.RUNNING,
@@ -101,6 +101,7 @@ final class StallDetectorTest {
                         null,
                         List.of(),
                         List.of(),
+                        null,
                         null));
         registerAgent(M1);
         poll();
@@ -109,12 +110,12 @@ final class StallDetectorTest {
         assertFalse(pausesWithin(REBOOT_TIMEOUT.minus(POLL_INTERVAL)));
         assertTrue(pausesWithin(POLL_INTERVAL.multipliedBy(2)));
         assertTrue(
-                poll().view().message().contains("has been away for 600 s"),
+                poll().view().message().contains("did not return from its reboot within 600 s"),
                 poll().view().message());
     }
 
     @Test
-    void outsideOfTheMaintenanceWindowNobodyIsWaitedFor() {
+    void outsideMaintenanceWindow_doesNotPause() {
         rollout = RolloutFixture.withWindow("Sat 02:00-05:00 UTC", rollout);
         assertFalse(pausesWithin(Duration.ofHours(1)));
 
@@ -124,9 +125,9 @@ final class StallDetectorTest {
         assertTrue(pausesWithin(POLL_INTERVAL));
     }
 
-    /** If etcd keeps exiting, the agent reports a new reason each time. */
+    /** If etcd is crash-looping, the agent reports a different reason on every poll. */
     @Test
-    void anAgentThatOnlyTellsAnewWhyItCannotBeginGetsNoMoreTime() {
+    void statusUpdateWithoutProgress_doesNotRestartTimeout() {
         registerAgent(M1);
         assertFalse(pausesWithin(Duration.ofSeconds(170)));
 
@@ -136,7 +137,7 @@ final class StallDetectorTest {
     }
 
     @Test
-    void aResumeGivesTheAgentAllItsTimeAgain() {
+    void reset_restartsTimeout() {
         assertFalse(pausesWithin(Duration.ofSeconds(170)));
 
         detector.reset();

@@ -539,7 +539,7 @@ class AgentSimulationTest {
         /** The host whose agent has just recorded that it is its member's turn. */
         private Optional<Host> findHostAtStartOfTurn() {
             return etcd.stored(SimulatedAgent.KEYS.rollouts()).stream()
-                    .filter(key -> key.value().contains("\"it is its turn\""))
+                    .filter(key -> key.value().contains("\"Starting.\""))
                     .flatMap(key -> parseRollout(key).members().stream())
                     .filter(member -> member.state() == RolloutMemberState.RUNNING)
                     .flatMap(member -> hosts.stream().filter(host -> host.name.equals(member.name())))
