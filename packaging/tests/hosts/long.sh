@@ -215,7 +215,7 @@ scenario_backup_rehearsal_and_corruption() {
     for name in "${cluster_hosts[@]}"; do assert restart_agent_with "$name" Environment=ETCD_AGENT_BACKUP_INTERVAL=1d || return 1; done
     assert await 90 has_backup && assert await 90 rehearsal_succeeded || return 1
     IFS=/ read -r name file < <(backups)
-    assert corrupt_backup "$name" "$file" && assert exits_with 1 ctl "$name" backup verify && assert output_contains 'is damaged' &&
+    assert corrupt_backup "$name" "$file" && assert exits_with 1 ctl "$name" backup verify && assert output_contains 'is corrupt' &&
         assert await 90 has_backup || return 1
     for name in "${cluster_hosts[@]}"; do assert restart_agent_with "$name" || return 1; done
 }

@@ -40,10 +40,11 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The backups on this node's disk.
+ * Manages the backup files on this node.
  *
- * <p>Invariant: a file with the name of a backup was verified before it got that name. A backup is deleted only when a
- * newer one of the same cluster, with no lower revision, has just been verified. One that is found damaged later is never deleted, only renamed.
+ * <p>Invariant: a file gets the name of a backup only after it has been verified. A backup is deleted only right after
+ * a newer backup of the same cluster, with at least the same revision, has been verified. A backup that is later found
+ * to be corrupt is renamed, never deleted.
  */
 public class BackupFiles {
 
@@ -51,26 +52,24 @@ public class BackupFiles {
 
     private static final Duration CALL_TIMEOUT = Duration.ofSeconds(5);
 
-    /** How often a restore is rehearsed. */
     private static final Duration REHEARSAL_INTERVAL = Duration.ofDays(7);
-
     private static final Duration REHEARSAL_RETRY_DELAY = Duration.ofDays(1);
 
-    /** A tenth of the file system stays free: etcd may have its data there, and exits when its disk is full. */
+    /** Keeps 10% of the file system free, because etcd may share it and exits when its disk is full. */
     private static final int RESERVE_DIVISOR = 10;
 
-    private static final String CORRUPT_SUFFIX = ".damaged";
+    private static final String CORRUPT_SUFFIX = ".corrupt";
     private static final Pattern NAME_PATTERN =
             Pattern.compile("etcd-(\\d{8}T\\d{6}Z)-r(\\d{1,18})\\.db(" + Pattern.quote(CORRUPT_SUFFIX) + ")?");
     private static final DateTimeFormatter TIME_FORMAT =
             DateTimeFormatter.ofPattern("uuuuMMdd'T'HHmmss'Z'", Locale.ROOT).withZone(ZoneOffset.UTC);
 
     /**
-     * A backup that exists.
+     * A backup file.
      *
-     * @param startedAt when the backup was begun, by the wall clock
-     * @param revision the newest revision in it
-     * @param corrupt whether the backup was found to be damaged
+     * @param startedAt the wall-clock time at which the backup started
+     * @param revision the latest revision in the backup
+     * @param corrupt whether a later verification failed
      */
     public record Backup(Path file, Instant startedAt, long revision, long bytes, boolean corrupt) {
 
@@ -79,7 +78,7 @@ public class BackupFiles {
         }
     }
 
-    /** Which backups are kept: this many of the newest, and all that are no older than this. */
+    /** The retention policy: keeps the latest {@code count} backups and all that are no older than {@code age}. */
     public record Retention(int count, Duration age) {}
 
     private final Path directory;
@@ -88,7 +87,7 @@ public class BackupFiles {
     private final Time time;
 
     /**
-     * Touches no files yet.
+     * Creates an instance without accessing the directory.
      *
      * @param host the name of this host, because several hosts may share the directory
      */
@@ -103,7 +102,7 @@ public class BackupFiles {
         return directory;
     }
 
-    /** All backups, the newest first, including those found damaged. */
+    /** Returns all backups, latest first, including corrupt ones. */
     public List<Backup> list() throws IOException {
         try (Stream<Path> files = Files.list(directory)) {
             return files.flatMap(file -> parse(file).stream())
@@ -131,10 +130,8 @@ public class BackupFiles {
     }
 
     /**
-     * Why no backup can be made now, in words for an operator; empty if one can. Nothing is deleted to make room for
-     * it.
-     *
-     * @param bytes how large the backup will be
+     * Returns why a backup of the given size cannot be created now, or empty if it can. Creates the directory if
+     * necessary, but never deletes backups to free space.
      */
     public Optional<String> blocker(long bytes) {
         try {
@@ -143,41 +140,39 @@ public class BackupFiles {
                         directory, PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rwx------")));
             }
             if (!Files.isWritable(directory)) {
-                return Optional.of(describeUnusableDirectory("the agent may not write to it"));
+                return Optional.of(describeUnusableDirectory("permission denied"));
             }
             FileStore fileStore = Files.getFileStore(directory);
             long free = fileStore.getUsableSpace();
             return free - bytes >= fileStore.getTotalSpace() / RESERVE_DIVISOR
                     ? Optional.empty()
                     : Optional.of(
-                            "a backup of " + FileSize.format(bytes) + " would leave less than a tenth of the disk of "
-                                    + directory + " free (" + FileSize.format(free)
-                                    + " is free now); free some space, set ETCD_AGENT_BACKUP_DIR to another disk, or keep fewer"
-                                    + " backups (ETCD_AGENT_BACKUP_RETENTION)");
+                            "A backup of " + FileSize.format(bytes) + " would leave less than 10% of the disk free in "
+                                    + directory + " (" + FileSize.format(free) + " available). Free some space, point"
+                                    + " ETCD_AGENT_BACKUP_DIR to another disk, or lower ETCD_AGENT_BACKUP_RETENTION.");
         } catch (IOException e) {
             return Optional.of(describeUnusableDirectory(e.toString()));
         }
     }
 
     private String describeUnusableDirectory(String reason) {
-        return "the backup directory " + directory + " cannot be used: " + reason
-                + "; create it for etcd's user, then run: /usr/lib/etcd-agent/etcd-agent-adapt"
+        return "Cannot use the backup directory " + directory + ": " + reason
+                + ". Create it for the user that runs etcd, then run: /usr/lib/etcd-agent/etcd-agent-adapt"
                 + " && systemctl restart etcd-agent";
     }
 
-    /** Deletes what is left of an attempt that failed, or whose agent died. */
+    /** Deletes the temporary files of a failed or interrupted backup. */
     public void deleteTempFiles() throws IOException {
         Files.deleteIfExists(tempFile);
         Files.deleteIfExists(tempFile.resolveSibling(tempFile.getFileName() + ".part"));
     }
 
     /**
-     * Makes a backup, and then deletes old ones.
+     * Creates and verifies a backup.
      *
      * @param expectedId the member whose data the backup must contain
-     * @param deleteExpired whether old backups may be deleted now
-     * @throws SnapshotException if there is no backup, or if it is damaged; {@link #deleteTempFiles} deletes what is
-     *     left of it
+     * @param deleteExpired whether to apply the retention policy afterwards
+     * @throws SnapshotException if the backup fails or is corrupt; {@link #deleteTempFiles} cleans up after that
      */
     public Backup create(EtcdConnection member, MemberId expectedId, boolean deleteExpired) throws SnapshotException {
         Instant startedAt = time.now();
@@ -185,8 +180,8 @@ public class BackupFiles {
             deleteTempFiles();
             MemberId actualId = member.status(CALL_TIMEOUT).memberId();
             if (!actualId.equals(expectedId)) {
-                throw new SnapshotException("member " + actualId.hex() + " answers at " + member.endpoint()
-                        + " instead of " + expectedId.hex());
+                throw new SnapshotException("Expected member " + expectedId.hex() + " at " + member.endpoint()
+                        + ", but found " + actualId.hex() + ".");
             }
             VerifiedSnapshot snapshot = new SnapshotFile(tempFile).take(member, () -> {});
             MvccStore.Info info = verifyTempFile(member);
@@ -200,16 +195,16 @@ public class BackupFiles {
             requestRehearsal(backup, member, info.compacted());
             return backup;
         } catch (EtcdException e) {
-            throw new SnapshotException("no backup was made: " + e.getMessage(), e);
+            throw new SnapshotException("Cannot create a backup: " + e.getMessage(), e);
         } catch (IOException e) {
-            throw new SnapshotException("no backup was made in " + directory + ": " + e, e);
+            throw new SnapshotException("Cannot create a backup in " + directory + ": " + e, e);
         }
     }
 
     /**
-     * Once a week, writes down what {@code backup.d/rehearsal} has to find when it restores this backup: the hash of
-     * its keys, as the member calculates it. The member applies no writes meanwhile, so if that fails, for instance
-     * because the member has just compacted its history, the next attempt is a day later.
+     * Requests a restore rehearsal once a week by recording the key hash that {@code backup.d/rehearsal} must find in
+     * the restored backup. Hashing blocks writes on the member, so a failure, for example after a concurrent
+     * compaction, is retried only a day later.
      */
     private void requestRehearsal(Backup backup, EtcdConnection member, long compactRevision) {
         AtomicFile request = new AtomicFile(directory.resolve("rehearsal"));
@@ -223,21 +218,19 @@ public class BackupFiles {
             if (!Files.exists(request.path())) {
                 request.write("");
             }
-            // Before the attempt, so that it counts however it ends. The last request stays: it may still be rehearsed.
+            // Schedule the retry first, so that any failure counts. The previous request is kept, because it may not
+            // have run yet.
             Files.setLastModifiedTime(
                     request.path(),
                     FileTime.from(backup.startedAt().minus(REHEARSAL_INTERVAL).plus(REHEARSAL_RETRY_DELAY)));
             KvHash hash =
                     member.hashKv(backup.revision(), member.status(CALL_TIMEOUT).fullScanTimeout());
             if (Math.max(0, hash.compactRevision()) != compactRevision) {
-                throw new IOException("the member has compacted its history since the backup");
+                throw new IOException("the history was compacted after the backup");
             }
             request.write(backup.name() + " " + backup.revision() + " " + hash.hash() + "\n");
         } catch (EtcdException | IOException e) {
-            log.info(
-                    "no restore of {} is rehearsed, and the next attempt is a day later: {}",
-                    backup.name(),
-                    e.getMessage());
+            log.info("Cannot request a restore rehearsal for {}, retrying in a day: {}", backup.name(), e.getMessage());
         }
     }
 
@@ -246,13 +239,15 @@ public class BackupFiles {
             return verify(tempFile);
         } catch (SnapshotException e) {
             throw new SnapshotException(
-                    "the snapshot of " + member.endpoint() + " is damaged and is not kept: " + e.getMessage()
-                            + "; the member's own file may be damaged too: etcd-agentctl db check --help",
+                    "The snapshot of " + member.endpoint() + " is corrupt and was discarded: " + e.getMessage()
+                            + ". The member's database file may be corrupt too. To check it, see: etcd-agentctl db check --help",
                     e);
         }
     }
 
-    /** Deletes backups that are neither among the newest nor young, so that no wrong clock empties the directory. */
+    /**
+     * Deletes only backups that exceed both the count and the age, so that a wrong clock cannot empty the directory.
+     */
     private void deleteExpired(Backup latest, EtcdConnection member) {
         try {
             Set<String> memberIds = member.members(CALL_TIMEOUT).members().stream()
@@ -267,17 +262,17 @@ public class BackupFiles {
                         && candidate.revision() <= latest.revision()
                         && containsAnyMember(memberIds, candidate.file())) {
                     Files.deleteIfExists(candidate.file());
-                    log.info("deleted the old backup {}", candidate.file());
+                    log.info("Deleted expired backup {}", candidate.file());
                 }
             }
         } catch (IOException | EtcdException e) {
-            log.warn("old backups in {} could not be deleted: {}", directory, e.toString());
+            log.warn("Cannot delete expired backups in {}: {}", directory, e.toString());
         }
     }
 
     /**
-     * The backups of the same members that have a higher revision than this newer one. etcd derives member IDs from
-     * URLs and token, so a cluster that was created again, empty, has the same ones.
+     * Returns the backups of the same members that have a higher revision than the latest one. etcd derives member IDs
+     * from the peer URLs and the cluster token, so a cluster that was recreated empty has the same IDs.
      */
     public List<Backup> findHigherRevisions(Backup latest) {
         try {
@@ -289,14 +284,14 @@ public class BackupFiles {
                     .filter(candidate -> containsAnyMember(memberIds, candidate.file()))
                     .toList();
         } catch (IOException | CorruptionException e) {
-            log.warn("cannot compare {} with older backups: {}", latest.file(), e.toString());
+            log.warn("Cannot compare {} with older backups: {}", latest.file(), e.toString());
             return List.of();
         }
     }
 
     /**
-     * Whether a backup lists one of these members. After a rebuild all members are new, so a backup from before lists
-     * none of them. It may be the only copy of writes that the new cluster lacks.
+     * Returns whether the backup lists any of the given members. A backup from before a rebuild lists none of the
+     * current members, and may be the only copy of writes that the new cluster lacks.
      */
     private static boolean containsAnyMember(Set<String> memberIds, Path backup) {
         try {
@@ -308,29 +303,27 @@ public class BackupFiles {
     }
 
     /**
-     * Reads a backup again. A damaged backup is renamed, so that nobody restores it.
+     * Verifies an existing backup, and renames it if it is corrupt so that it is not restored by mistake.
      *
-     * @throws SnapshotException if the backup is damaged or cannot be read
+     * @throws SnapshotException if the backup is corrupt or cannot be read
      */
     public void verify(Backup backup) throws SnapshotException {
         try {
             verify(backup.file());
         } catch (IOException e) {
-            throw new SnapshotException("the backup " + backup.file() + " cannot be read: " + e, e);
+            throw new SnapshotException("Cannot read backup " + backup.file() + ": " + e, e);
         } catch (SnapshotException e) {
             Path corruptFile = backup.file().resolveSibling(backup.name() + CORRUPT_SUFFIX);
             try {
                 Files.move(backup.file(), corruptFile, StandardCopyOption.ATOMIC_MOVE);
-            } catch (IOException failure) {
+            } catch (IOException ignored) {
                 corruptFile = backup.file();
             }
-            throw new SnapshotException("the backup " + corruptFile + " is damaged: " + e.getMessage(), e);
+            throw new SnapshotException("Backup " + corruptFile + " is corrupt: " + e.getMessage(), e);
         }
     }
 
-    /**
-     * Verifies the checksum, and reads the file as {@code db check} does. Returns the file's information about itself.
-     */
+    /** Verifies the checksum and the structure of the file, like {@code db check}. */
     private static MvccStore.Info verify(Path file) throws IOException, SnapshotException {
         try {
             BoltCheck.CheckResult check = MvccStore.read(file, MvccStore::check).value();
@@ -338,7 +331,7 @@ public class BackupFiles {
                 throw new SnapshotException(check.corruptions().get(0).problem());
             }
             if (check.checksumValid().isEmpty()) {
-                throw new SnapshotException("its checksum is missing");
+                throw new SnapshotException("the checksum is missing");
             }
             return MvccStore.read(file, MvccStore::info).value();
         } catch (CorruptionException e) {

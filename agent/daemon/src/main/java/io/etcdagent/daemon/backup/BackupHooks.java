@@ -17,14 +17,16 @@ import java.util.List;
 import java.util.Optional;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Runs the operator's executables that copy backups to another place: all executables in the directory, one after the
- * other, after each backup and after a start of the agent. An executable that fails runs again until it succeeds. They
- * get no file name: each copies what it has not copied yet, so a late or repeated run does no harm. Not thread-safe,
- * except {@link #lastError}.
+ * Runs the hooks that copy backups to other storage. All executables in the directory run sequentially after each
+ * backup and after each agent start, and a failed hook is retried until it succeeds. Hooks take no file name: each
+ * copies whatever it has not copied yet, so a late or repeated run is harmless.
+ *
+ * <p>Not thread-safe, except for {@link #lastError}.
  */
 public final class BackupHooks {
 
@@ -33,27 +35,26 @@ public final class BackupHooks {
     private static final Duration IDLE_INTERVAL = Duration.ofHours(1);
     private static final Duration RETRY_DELAY = Duration.ofMinutes(5);
 
-    /** What editors and package managers leave next to a changed file. */
+    /** Matches the backup copies that editors and package managers create. */
     private static final Pattern IGNORED_NAMES = Pattern.compile("~$|\\.(dpkg|ucf)-[a-z]+$|\\.rpm[a-z]+$");
 
-    /** More than the 20 seconds that systemd's unit gives a step between SIGTERM and SIGKILL. */
+    /** Exceeds the 20 seconds that the unit allows between SIGTERM and SIGKILL. */
     private static final Duration STOP_TIMEOUT = Duration.ofSeconds(30);
 
     private final Path directory;
     private final Hooks hooks;
     private final Time time;
 
-    /** Whether there is a new backup since the steps were last listed. */
+    /** Whether a backup was created since the hooks were last listed. */
     private boolean hasNewBackup = true;
 
-    /** The steps that have not succeeded since then. */
+    /** The hooks that have not succeeded since they were last listed. */
     private List<String> pending = new ArrayList<>();
 
-    private Optional<RunningHook> running = Optional.empty();
+    private @Nullable RunningHook running;
     private Deadline nextAttempt;
-    private volatile Optional<String> lastError = Optional.empty();
+    private volatile @Nullable String lastError;
 
-    /** @param directory the directory with the executables */
     public BackupHooks(Path directory, Hooks hooks, Time time) {
         this.directory = directory;
         this.hooks = hooks;
@@ -61,28 +62,28 @@ public final class BackupHooks {
         this.nextAttempt = time.after(Duration.ZERO);
     }
 
-    /** Notes that there is a new backup, so that all steps run again. */
+    /** Schedules all hooks to run again after a new backup. */
     void scheduleAll() {
         hasNewBackup = true;
     }
 
-    /** Does what is due, and returns the time until the next call. */
+    /** Checks the running hook or starts the next one, and returns the delay until the next call. */
     Duration poll() {
-        String name = running.map(RunningHook::name).orElse("");
+        String name = running == null ? "" : running.name();
         try {
-            if (running.isPresent()) {
-                RunningHook hook = running.get();
+            if (running != null) {
+                RunningHook hook = running;
                 Optional<HookResult> result = hook.result();
                 if (result.isEmpty()) {
                     return POLL_INTERVAL;
                 }
-                running = Optional.empty();
+                running = null;
                 hook.stop(STOP_TIMEOUT);
                 if (!result.get().succeeded()) {
                     throw new UnitException(result.get().message());
                 }
                 pending.remove(name);
-                log.info("{} has succeeded", directory.resolve(name));
+                log.info("Backup hook {} succeeded", directory.resolve(name));
             }
             if (!nextAttempt.isExpired()) {
                 return nextAttempt.remaining();
@@ -92,18 +93,18 @@ public final class BackupHooks {
                 hasNewBackup = false;
             }
             if (pending.isEmpty()) {
-                lastError = Optional.empty();
+                lastError = null;
                 return IDLE_INTERVAL;
             }
             name = pending.get(0);
-            running = Optional.of(hooks.start(name));
+            running = hooks.start(name);
             return POLL_INTERVAL;
         } catch (UnitException e) {
-            String message = directory.resolve(name) + " failed, and is tried again every " + RETRY_DELAY.toMinutes()
-                    + " minutes: " + e.getMessage();
+            String message = "Backup hook " + directory.resolve(name) + " failed (retrying every "
+                    + RETRY_DELAY.toMinutes() + " min): " + e.getMessage();
             log.warn("{}", message);
-            lastError = Optional.of(message);
-            // It goes to the end of the list, so that the others do not wait for it forever.
+            lastError = message;
+            // Move the hook to the end of the queue, so that it does not starve the others.
             if (pending.remove(name)) {
                 pending.add(name);
             }
@@ -121,13 +122,13 @@ public final class BackupHooks {
         } catch (NoSuchFileException e) {
             return new ArrayList<>();
         } catch (IOException e) {
-            throw new UnitException("the directory cannot be read: " + e, e);
+            throw new UnitException("cannot list the directory: " + e, e);
         }
     }
 
     /**
-     * Judges a file by its mode, not by whether this agent may execute it: root runs the steps, and an executable that
-     * contains a password may be closed to everybody else.
+     * Checks the file mode rather than the agent's own access: hooks run as root, and one that contains a password may
+     * be accessible only to root.
      */
     private static boolean isHook(Path file) {
         try {
@@ -139,8 +140,8 @@ public final class BackupHooks {
         }
     }
 
-    /** The last failure, in words for an operator; empty once all steps have succeeded. */
+    /** Returns the last failure, or empty once all hooks have succeeded. */
     Optional<String> lastError() {
-        return lastError;
+        return Optional.ofNullable(lastError);
     }
 }

@@ -44,45 +44,46 @@ import java.util.ArrayList;
 import java.util.Collections;
 import java.util.Comparator;
 import java.util.List;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.OptionalInt;
 import java.util.OptionalLong;
 import java.util.function.Supplier;
 import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Makes one new backup of the cluster in each interval. One of the agents makes it, from its own member; {@link
- * #runSchedule} decides which.
+ * Creates one backup of the cluster per interval. The agents elect one of themselves to back up its local member.
  *
- * <p>Two keys in etcd coordinate this. One names the newest backup; each agent measures the age of that backup by its
- * own monotonic clock. The other key is the turn. An agent creates it when a backup is due, in a transaction that
- * succeeds only if nobody has the turn and the newest backup is still the same. The turn is attached to the lease that
- * registers the agent, so if that agent dies, another one takes over. An agent that lost its turn makes one backup too
- * many, which does no harm.
+ * <p>Two keys in etcd coordinate this. The first describes the latest backup, whose age each agent measures with its
+ * own monotonic clock. The second is the claim, which an agent creates when a backup is due, in a transaction that
+ * requires that there is no claim and that the latest backup is unchanged. The claim is attached to the agent's
+ * registry lease, so another agent takes over if the holder dies. A lost claim causes one extra backup, which is
+ * harmless.
  */
 public final class Backups implements AutoCloseable {
 
     /**
-     * The settings.
+     * The backup settings.
      *
-     * @param interval empty if backups are made only on request
+     * @param interval the backup interval, or empty for on-demand backups only
      */
     public record BackupConfig(Optional<Duration> interval, Path directory, BackupFiles.Retention retention) {}
 
     /**
-     * The newest good backup of the cluster.
+     * The latest verified backup of the cluster, as stored in etcd.
      *
-     * @param memberId the member whose data it is, and whose agent made it; in hexadecimal
-     * @param startedAt ISO 8601, by the clock of that host
-     * @param durationMillis how long it took to make and verify the backup
+     * @param memberId the hexadecimal ID of the member that was backed up
+     * @param startedAt the start time in ISO 8601, by the clock of that member's host
+     * @param durationMillis the time taken to create and verify the backup
      */
     @Json
     public record LatestBackupRecord(
             String memberId, String memberName, String host, String file, String startedAt, long durationMillis) {}
 
-    /** Which member's agent makes the next backup. The time distinguishes two turns of the same member. */
+    /** The claim on the next backup. The timestamp distinguishes successive claims by the same member. */
     @Json
     public record BackupClaim(String memberId, String since) {}
 
@@ -91,20 +92,20 @@ public final class Backups implements AutoCloseable {
     private static final Duration POLL_INTERVAL = Duration.ofSeconds(5);
     private static final Duration SCAN_INTERVAL = Duration.ofMinutes(1);
 
-    /** How long an agent waits for each agent that comes before it, see {@link #rank}. */
+    /** The delay before claiming a backup, per {@linkplain #rank rank}. */
     private static final Duration RANK_DELAY = Duration.ofSeconds(5);
 
-    /** How long an agent leaves further attempts to the others after its own has failed. */
+    /** How long an agent leaves the backup to the others after a failure. */
     private static final Duration RETRY_DELAY = Duration.ofMinutes(5);
 
-    /** Longer than a snapshot and its check may take. An agent that takes longer is waiting for a disk that hangs. */
+    /** Longer than any snapshot and its verification. An agent that exceeds it is blocked on a hung disk. */
     private static final Duration MAX_CLAIM_AGE = Duration.ofHours(3);
 
     /**
-     * The newest backup as it was last read from etcd.
+     * The latest backup as last read from etcd.
      *
-     * @param modRevision -1 before it was read, 0 if there is no such key
-     * @param startNanos when that backup was begun, by this agent's monotonic clock
+     * @param modRevision the mod revision of the key, 0 if it does not exist, or -1 before the first read
+     * @param startNanos the start of the backup on this agent's monotonic clock
      */
     private record CachedBackup(Optional<LatestBackupRecord> latest, long modRevision, long startNanos) {}
 
@@ -123,33 +124,32 @@ public final class Backups implements AutoCloseable {
 
     private volatile CachedBackup cached;
 
-    /** The backups on this node as they were last listed, so that no request waits for a disk that hangs. */
+    /** The result of the last directory scan, so that requests never block on a hung disk. */
     private volatile List<Backup> backups = List.of();
 
-    /** Why this node cannot make a backup now; known only if backups are scheduled. */
-    private volatile Optional<String> blocker = Optional.empty();
+    /** Why this node cannot create a backup. Set only if backups are scheduled. */
+    private volatile @Nullable String blocker;
 
-    /** Why the last attempt failed. */
-    private volatile Optional<String> lastError = Optional.empty();
+    private volatile @Nullable String lastError;
 
-    /** Set while the last backup of this node has a lower revision than an older one. */
-    private volatile Optional<String> revisionWarning = Optional.empty();
+    /** Set while the latest backup on this node has a lower revision than an older one. */
+    private volatile @Nullable String revisionWarning;
 
-    /** The last request. While it is running, only the loop's thread changes it. */
-    private volatile Optional<BackupTask> task = Optional.empty();
+    /** The latest request. While it is running, only the loop thread modifies it. */
+    private volatile @Nullable BackupTask task;
 
     private volatile boolean verifyRequested;
 
-    // Used only by the loop's thread.
+    // Used only by the loop thread.
     private Deadline nextAttempt;
 
-    /** Since when a backup has been due and nobody has had the turn. Head starts count from then. */
+    /** Since when a backup has been due and unclaimed. The rank delay counts from this time. */
     private OptionalLong unclaimedSinceNanos = OptionalLong.empty();
 
     private long claimRevision;
     private Deadline claimExpiry;
 
-    /** Does nothing before {@link #start}. */
+    /** Creates an instance that is idle until {@link #start}. */
     public Backups(
             BackupConfig config,
             BackupFiles files,
@@ -195,32 +195,33 @@ public final class Backups implements AutoCloseable {
 
     private void scanFiles() {
         try {
-            // This thread is not making a backup now, so an unfinished one is left over from a failure.
+            // Only this thread creates backups, so any temporary file is left over from a failure.
             files.deleteTempFiles();
             backups = files.list();
         } catch (IOException e) {
-            log.debug("the backups in {} cannot be listed: {}", files.directory(), e.toString());
+            log.debug("Cannot list the backups in {}: {}", files.directory(), e.toString());
         }
     }
 
-    // --- Whose turn it is ---
+    // ---- scheduling ----
 
-    /** Makes a backup if one is due and it is this node's turn; returns when to look again. */
+    /** Creates a backup if one is due and this agent wins the claim. Returns the delay until the next call. */
     private Duration runSchedule(Duration interval) {
-        // Checked each time, so that operators learn of an obstacle before a backup is due.
-        Optional<String> previousBlocker = blocker;
-        blocker = findBlocker();
-        if (previousBlocker.isEmpty()) {
-            blocker.ifPresent(reason -> log.warn("no backup can be made on this node: {}", reason));
+        // Checked on every poll, so that a problem is reported before a backup is due.
+        String currentBlocker = findBlocker().orElse(null);
+        if (blocker == null && currentBlocker != null) {
+            log.warn("Backups are blocked on this node: {}", currentBlocker);
         }
+        blocker = currentBlocker;
         Optional<KeyValue> claim;
         try {
             updateCache(cache.get(keys.latestBackup(), CALL_TIMEOUT));
             claim = cache.get(keys.backupClaim(), CALL_TIMEOUT);
         } catch (CoordinationException e) {
-            lastError = Optional.of(e.getMessage());
+            lastError = e.getMessage();
             return POLL_INTERVAL;
         } catch (EtcdException e) {
+            // Without a quorum the backup cannot be claimed.
             return POLL_INTERVAL;
         }
         Duration remaining = interval.minus(age());
@@ -238,7 +239,7 @@ public final class Backups implements AutoCloseable {
             return POLL_INTERVAL;
         }
         OptionalInt rank = rank(cluster.get(), cached.latest().map(LatestBackupRecord::memberId));
-        if (rank.isEmpty() || blocker.isPresent()) {
+        if (rank.isEmpty() || currentBlocker != null) {
             return POLL_INTERVAL;
         }
         unclaimedSinceNanos = OptionalLong.of(unclaimedSinceNanos.orElse(time.nanos()));
@@ -253,21 +254,22 @@ public final class Backups implements AutoCloseable {
     }
 
     /**
-     * How many members come before this node's when a backup is due; empty if this node's member may lack data.
-     * Followers come before the leader, which has enough to do. The member that made the last backup comes after the
-     * others, so that the backups are on several disks.
+     * Returns the position of the local member among the backup candidates, or empty if it may lack data. Followers
+     * precede the leader, which has the highest load. The member that created the last backup follows the others, so
+     * that backups are spread across disks.
      *
-     * @param lastMemberId the id of that member, in hexadecimal
+     * @param lastMemberId the hexadecimal ID of the member that created the last backup
      */
     static OptionalInt rank(ClusterView cluster, Optional<String> lastMemberId) {
+        String lastId = lastMemberId.orElse(null);
         List<MemberId> order = cluster.observations().stream()
                 .filter(observation -> !observation.member().learner()
                         && cluster.isServing(observation.member())
                         && !cluster.rolledBack()
                                 .containsKey(observation.member().id()))
                 .sorted(Comparator.comparing(MemberObservation::isLeader)
-                        .thenComparing(observation -> lastMemberId.equals(
-                                Optional.of(observation.member().id().hex())))
+                        .thenComparing(
+                                observation -> observation.member().id().hex().equals(lastId))
                         .thenComparing(observation -> observation.member().id()))
                 .map(MemberObservation::member)
                 .map(Member::id)
@@ -276,7 +278,6 @@ public final class Backups implements AutoCloseable {
         return rank < 0 ? OptionalInt.empty() : OptionalInt.of(rank);
     }
 
-    /** Updates what is known about the newest backup. */
     private void updateCache(Optional<KeyValue> stored) throws CoordinationException {
         long revision = stored.map(KeyValue::modRevision).orElse(0L);
         if (revision == cached.modRevision()) {
@@ -292,12 +293,12 @@ public final class Backups implements AutoCloseable {
                 VersionedJson.read(stored.get().value(), LatestBackupRecord.class, keys.latestBackup());
         Duration age = firstRead ? ageByWallClock(latest) : Duration.ofMillis(latest.durationMillis());
         cached = new CachedBackup(Optional.of(latest), revision, time.nanos() - age.toNanos());
-        lastError = Optional.empty();
+        lastError = null;
     }
 
     /**
-     * The age of a backup that was made before this agent started. If a clock is wrong, one backup too many is made, or
-     * one too late.
+     * Returns the age of a backup that predates this agent process. A wrong clock causes at worst one extra or one late
+     * backup.
      */
     private Duration ageByWallClock(LatestBackupRecord latest) {
         try {
@@ -312,10 +313,7 @@ public final class Backups implements AutoCloseable {
         return Duration.ofNanos(time.nanos() - cached.startNanos());
     }
 
-    /**
-     * Whether nobody is using that turn: it belongs to this node, which is not making a backup now, or it has lasted
-     * too long.
-     */
+    /** Returns whether the claim has expired, or is held by this node, which is not creating a backup now. */
     private boolean isStale(KeyValue claim) {
         if (claim.createRevision() != claimRevision) {
             claimRevision = claim.createRevision();
@@ -326,8 +324,8 @@ public final class Backups implements AutoCloseable {
                     .memberId();
             return claimExpiry.isExpired()
                     || node.get()
-                            .filter(localNode -> localNode.member().hex().equals(holder))
-                            .isPresent();
+                            .map(localNode -> localNode.member().hex().equals(holder))
+                            .orElse(false);
         } catch (CoordinationException e) {
             return claimExpiry.isExpired();
         }
@@ -341,8 +339,8 @@ public final class Backups implements AutoCloseable {
                 backUp();
             }
         } catch (SnapshotException e) {
-            log.warn("no backup was made on this node: {}", e.getMessage());
-            lastError = Optional.of("the last backup failed: " + e.getMessage());
+            log.warn("Scheduled backup failed: {}", e.getMessage());
+            lastError = "The last backup failed: " + e.getMessage();
             nextAttempt = time.after(Collections.min(List.of(interval, RETRY_DELAY)));
         } finally {
             claim.ifPresent(this::release);
@@ -364,11 +362,11 @@ public final class Backups implements AutoCloseable {
                             .ifModifiedAt(keys.latestBackup(), cached.modRevision())
                             .put(keys.backupClaim(), value, lease.get()),
                     CALL_TIMEOUT);
-            // Read in any case: the guard may have failed because an earlier attempt of this call succeeded.
+            // Always read the key: the condition also fails if a retry of this call has already succeeded.
             return etcd.get(keys.backupClaim(), CALL_TIMEOUT)
                     .filter(claim -> claim.value().equals(value));
         } catch (EtcdException e) {
-            log.debug("the turn for a backup cannot be had: {}", e.getMessage());
+            log.debug("Cannot claim the backup: {}", e.getMessage());
             return Optional.empty();
         }
     }
@@ -381,13 +379,12 @@ public final class Backups implements AutoCloseable {
                             .delete(claim.key()),
                     CALL_TIMEOUT);
         } catch (EtcdException e) {
-            log.debug("the turn for a backup is given back later: {}", e.getMessage());
+            log.debug("Cannot release the backup claim yet: {}", e.getMessage());
         }
     }
 
-    // --- The backup ---
+    // ---- creating a backup ----
 
-    /** Why this node cannot make a backup now. */
     private Optional<String> findBlocker() {
         ClusterView view = cluster.get();
         long bytes =
@@ -395,34 +392,35 @@ public final class Backups implements AutoCloseable {
         return files.blocker(bytes);
     }
 
-    /** Makes a backup of this node's member, keeps it, and informs the other agents. */
+    /** Backs up the local member and publishes the result to the other agents. */
     private Backup backUp() throws SnapshotException {
         long startNanos = time.nanos();
         LocalNode localNode =
-                node.get().orElseThrow(() -> new SnapshotException("the member of this node has not answered yet"));
+                node.get().orElseThrow(() -> new SnapshotException("The local etcd has not responded yet."));
         DataLoss loss = cluster.get().dataLoss();
         if (loss.members().containsKey(localNode.member())) {
             throw new SnapshotException(
-                    localNode.label() + " was rolled back, and confirmed writes may be missing from its"
-                            + " data; to save it all the same: etcd-agentctl snapshot FILE");
+                    localNode.label()
+                            + " was rolled back and may lack acknowledged writes. To save its data anyway, run: etcd-agentctl snapshot FILE");
         }
         Backup backup;
         try {
-            // While writes are missing from the cluster, an old backup may be the only copy of them.
-            // The empty name finds the local member.
-            backup = files.create(members.find(""), localNode.member(), loss.equals(DataLoss.NONE));
+            // After data loss, an old backup may be the only copy of the lost writes.
+            boolean deleteExpired = loss.equals(DataLoss.NONE);
+            // An empty name selects the local member.
+            backup = files.create(members.find(""), localNode.member(), deleteExpired);
         } catch (EtcdException e) {
             throw new SnapshotException(e.getMessage(), e);
         }
         Duration duration = Duration.ofNanos(time.nanos() - startNanos);
         log.info(
-                "made the backup {}, {}, in {} s",
-                backup.file(),
-                FileSize.format(backup.bytes()),
-                duration.toSeconds());
-        lastError = Optional.empty();
-        revisionWarning = describeRevisionDrop(backup, files.findHigherRevisions(backup));
-        revisionWarning.ifPresent(warning -> log.warn("{}", warning));
+                "Created backup {} ({}) in {} s", backup.file(), FileSize.format(backup.bytes()), duration.toSeconds());
+        lastError = null;
+        revisionWarning =
+                describeRevisionDrop(backup, files.findHigherRevisions(backup)).orElse(null);
+        if (revisionWarning != null) {
+            log.warn("{}", revisionWarning);
+        }
         hooks.scheduleAll();
         publish(localNode, backup, duration);
         return backup;
@@ -431,13 +429,13 @@ public final class Backups implements AutoCloseable {
     private static Optional<String> describeRevisionDrop(Backup backup, List<Backup> higherRevisions) {
         return higherRevisions.stream()
                 .max(Comparator.comparingLong(Backup::revision))
-                .map(highest -> "the cluster may have lost data: the new backup has revision " + backup.revision()
-                        + ", but " + highest.file() + " has " + highest.revision()
-                        + ". Backups with a higher revision are not deleted (" + higherRevisions.size()
-                        + "). To go back to that one: etcd-agentctl rebuild --dry-run --backup " + highest.name());
+                .map(highest -> "The cluster may have lost data: the new backup has revision " + backup.revision()
+                        + ", but " + highest.file() + " has revision " + highest.revision()
+                        + ". Backups with a higher revision are kept (" + higherRevisions.size()
+                        + "). To preview a restore, run: etcd-agentctl rebuild --dry-run --backup " + highest.name());
     }
 
-    /** Records the backup as the newest one, unless another agent has recorded one meanwhile. */
+    /** Records the backup as the latest one, unless another agent has recorded one in the meantime. */
     private void publish(LocalNode localNode, Backup backup, Duration duration) {
         LatestBackupRecord latest = new LatestBackupRecord(
                 localNode.member().hex(),
@@ -453,64 +451,70 @@ public final class Backups implements AutoCloseable {
                             .put(keys.latestBackup(), VersionedJson.write(latest)),
                     CALL_TIMEOUT);
         } catch (EtcdException e) {
-            log.warn("the other agents do not know of the new backup, and may make another: {}", e.getMessage());
+            log.warn("Cannot publish the new backup, so another agent may repeat it: {}", e.getMessage());
         }
     }
 
-    // --- Requests ---
+    // ---- requests ----
 
     /**
-     * Starts to make a backup, or to verify all backups on this node, unless an earlier request for the same is still
-     * running.
+     * Starts a backup, or a verification of all backups on this node. Joins a running request of the same type.
      *
-     * @throws RequestRefusedException while the other one is running
+     * @throws RequestRefusedException if a request of the other type is running
      */
     public synchronized BackupsView submit(BackupRequest request) throws RequestRefusedException {
-        Optional<BackupTask> running = task.filter(current -> current.state() == OperationState.RUNNING);
-        if (running.isPresent() && verifyRequested != request.verify()) {
+        boolean running = runningTask().isPresent();
+        if (running && verifyRequested != request.verify()) {
             throw new RequestRefusedException(
-                    Reason.CONFLICT, "the agent is " + running.get().message() + "; try again after that");
+                    Reason.CONFLICT,
+                    verifyRequested
+                            ? "The backups are being verified. Try again later."
+                            : "A backup is being created. Try again later.");
         }
-        if (running.isEmpty()) {
+        if (!running) {
             verifyRequested = request.verify();
-            task = Optional.of(new BackupTask(
+            task = new BackupTask(
                     time.now().toString(),
                     OperationState.RUNNING,
-                    verifyRequested ? "verifying the backups" : "making a backup"));
+                    verifyRequested ? "Verifying the backups." : "Creating a backup.");
             loop.wake();
         }
         return view();
     }
 
+    private Optional<BackupTask> runningTask() {
+        return Optional.ofNullable(task).filter(current -> current.state() == OperationState.RUNNING);
+    }
+
     private void runTask() {
-        Optional<BackupTask> request = task.filter(current -> current.state() == OperationState.RUNNING);
+        Optional<BackupTask> request = runningTask();
         if (request.isEmpty()) {
             return;
         }
         OperationState state = OperationState.FAILED;
-        String message = "it was interrupted by an internal error";
+        String message = "Internal error. See the agent's log.";
         try {
             message = verifyRequested ? verifyAll() : backUpNow();
             state = OperationState.SUCCEEDED;
         } catch (SnapshotException e) {
             message = e.getMessage();
         } finally {
-            // A client that sees the end of its request asks for the files next.
+            // Scan first, because a client lists the files as soon as its request has finished.
             scanFiles();
-            task = Optional.of(new BackupTask(request.get().id(), state, message));
+            task = new BackupTask(request.get().id(), state, message);
         }
     }
 
-    /** This also works without a quorum: it may be the last chance for a backup. */
+    /** Works without a quorum, when it may be the last chance for a backup. */
     private String backUpNow() throws SnapshotException {
         Optional<String> reason = findBlocker();
         if (reason.isPresent()) {
             throw new SnapshotException(reason.get());
         }
         Backup backup = backUp();
-        return "made and verified " + backup.file() + ", " + FileSize.format(backup.bytes()) + ", revision "
-                + backup.revision()
-                + revisionWarning.map(warning -> "; " + warning).orElse("");
+        String message = "Created and verified " + backup.file() + " (" + FileSize.format(backup.bytes())
+                + ", revision " + backup.revision() + ").";
+        return revisionWarning == null ? message : message + " " + revisionWarning;
     }
 
     private String verifyAll() throws SnapshotException {
@@ -520,7 +524,7 @@ public final class Backups implements AutoCloseable {
             candidates =
                     files.list().stream().filter(backup -> !backup.corrupt()).toList();
         } catch (IOException e) {
-            throw new SnapshotException(files.directory() + " cannot be read: " + e, e);
+            throw new SnapshotException("Cannot list the backups in " + files.directory() + ": " + e, e);
         }
         for (Backup backup : candidates) {
             try {
@@ -532,17 +536,18 @@ public final class Backups implements AutoCloseable {
             }
         }
         if (!errors.isEmpty()) {
-            throw new SnapshotException(errors.size() + " of " + candidates.size() + " backups cannot be used: "
+            throw new SnapshotException(errors.size() + " of " + candidates.size() + " backups failed verification. "
                     + String.join("; ", errors));
         }
-        return candidates.size() + (candidates.size() == 1 ? " backup is" : " backups are") + " good";
+        return "Verified " + candidates.size() + (candidates.size() == 1 ? " backup." : " backups.");
     }
 
-    /** If the damaged backup is the newest of the cluster, removes that record, so that a new backup is due now. */
+    /**
+     * Deletes the record of the latest backup if it refers to the corrupt one, so that a new backup is due immediately.
+     */
     private void unpublish(Backup corruptBackup) {
-        if (cached.latest()
-                .filter(latest -> latest.file().equals(corruptBackup.name()))
-                .isEmpty()) {
+        String latestFile = cached.latest().map(LatestBackupRecord::file).orElse(null);
+        if (!corruptBackup.name().equals(latestFile)) {
             return;
         }
         try {
@@ -552,13 +557,13 @@ public final class Backups implements AutoCloseable {
                             .delete(keys.latestBackup()),
                     CALL_TIMEOUT);
         } catch (EtcdException e) {
-            log.warn("the other agents do not know that {} cannot be used: {}", corruptBackup.name(), e.getMessage());
+            log.warn("Cannot notify the other agents that {} is unusable: {}", corruptBackup.name(), e.getMessage());
         }
     }
 
-    // --- Reports ---
+    // ---- status ----
 
-    /** The backups on this node, and the newest backup of the cluster as it was last read. */
+    /** Returns the backups on this node and the latest backup of the cluster, both from cached state. */
     public BackupsView view() {
         Optional<LatestBackupRecord> latest = cached.latest();
         return new BackupsView(
@@ -579,53 +584,59 @@ public final class Backups implements AutoCloseable {
                                 backup.bytes(),
                                 backup.corrupt()))
                         .toList(),
-                task.orElse(null),
+                task,
                 describeErrors().orElse(null));
     }
 
-    /** What keeps this node from making backups, or from copying them, for operators. */
+    /** Returns the problems with creating or copying backups on this node, or empty if there are none. */
     private Optional<String> describeErrors() {
-        Optional<String> diskError = loop.timeSinceProgress().compareTo(MAX_CLAIM_AGE) > 0
-                ? Optional.of("the disk of " + files.directory() + " does not answer")
-                : Optional.empty();
-        return Stream.of(diskError, blocker, lastError, hooks.lastError(), revisionWarning)
-                .flatMap(Optional::stream)
-                .reduce((one, another) -> one + "; " + another);
+        String diskError = loop.timeSinceProgress().compareTo(MAX_CLAIM_AGE) > 0
+                ? "The disk of " + files.directory() + " is not responding."
+                : null;
+        List<String> errors = Stream.of(
+                        diskError, blocker, lastError, hooks.lastError().orElse(null), revisionWarning)
+                .filter(Objects::nonNull)
+                .toList();
+        return errors.isEmpty() ? Optional.empty() : Optional.of(String.join("; ", errors));
     }
 
-    /** The age of the newest backup; if there is none, how long this agent has known that. */
+    /**
+     * The state of scheduled backups.
+     *
+     * @param age the age of the latest backup or, if there is none, the time since this agent first noticed that
+     */
     public record BackupStatus(Duration interval, Duration age, boolean failing) {}
 
-    /** Empty if no backups are scheduled. Never blocks. */
+    /** Returns the state of scheduled backups, or empty if none are scheduled. Never blocks. */
     public Optional<BackupStatus> status() {
         return config.interval()
                 .map(interval ->
                         new BackupStatus(interval, age(), describeErrors().isPresent()));
     }
 
-    /** The health check that shows whether the newest backup is recent enough. Never blocks. */
+    /** Returns the health check for the age of the latest backup. Never blocks. */
     public Optional<CheckView> check() {
         return status().map(status -> {
             double maxAgeSeconds = 2.0 * status.interval().toSeconds();
             boolean overdue = status.age().toSeconds() > maxAgeSeconds;
             String latest = cached.latest()
-                    .map(backup -> "The newest backup of the cluster was begun at " + backup.startedAt() + " on "
+                    .map(backup -> "The latest backup of the cluster started at " + backup.startedAt() + " on "
                             + backup.host() + ".")
-                    .orElse("No backup of the cluster is known.");
+                    .orElse("The cluster has no recorded backup.");
             boolean degraded = overdue || status.failing();
             return new CheckView(
                     "backup-age",
                     degraded ? CheckState.WARNING : CheckState.OK,
                     latest
                             + describeErrors()
-                                    .map(reason -> " On this node " + reason)
+                                    .map(reason -> " On this node: " + reason)
                                     .orElse(""),
                     (double) status.age().toSeconds(),
                     maxAgeSeconds,
                     "seconds",
-                    "If the disks of a quorum are lost, all that was written since the newest backup is lost.",
+                    "If a quorum of disks is lost, all writes since the latest backup are lost.",
                     degraded
-                            ? "See what keeps the agents from it: journalctl -u etcd-agent -g backup. To make one now:"
+                            ? "To find the cause: journalctl -u etcd-agent -g '[Bb]ackup'; to create a backup now:"
                                     + " etcd-agentctl backup now"
                             : null);
         });

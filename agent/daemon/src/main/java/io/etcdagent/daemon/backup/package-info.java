@@ -1,6 +1,7 @@
 /**
- * Backups of the cluster. In each interval one agent makes one, from its own member, and verifies it. {@link Backups}
- * decides whose turn it is, {@link BackupFiles} keeps the files, and {@link BackupHooks} has them copied elsewhere.
+ * Scheduled and on-demand backups. In each interval, one agent backs up its local member and verifies the result.
+ * {@link Backups} elects that agent, {@link BackupFiles} manages the files, and {@link BackupHooks} runs the hooks that
+ * copy them to other storage.
  */
 @NullMarked
 package io.etcdagent.daemon.backup;

@@ -47,17 +47,15 @@ class BackupFilesTest {
     private Instant now = Instant.parse("2026-12-01T00:00:00Z");
     private BackupFiles files;
 
-    /** The revision up to which the member has compacted its history when it is asked for its hash. */
+    /** The compact revision that the fake member reports with its hash. */
     private long compactRevision = -1;
 
-    /** How often it was asked. */
     private int hashCalls;
 
-    /** The member's database. */
     private byte[] database =
             new StoreWriter().member(MEMBER.hex()).put("a", "1").put("b", "2").write();
 
-    /** The member's id. After a rebuild it is another one. */
+    /** Changed by tests that simulate a rebuild. */
     private MemberId memberId = MEMBER;
 
     @BeforeEach
@@ -68,7 +66,7 @@ class BackupFilesTest {
         assertTrue(files.blocker(1).isEmpty());
     }
 
-    /** A member that sends its database, and then the checksum. */
+    /** Returns a member whose snapshot is the database followed by its checksum. */
     private EtcdConnection fakeMember() {
         return (EtcdConnection) Proxy.newProxyInstance(
                 EtcdConnection.class.getClassLoader(),
@@ -117,7 +115,7 @@ class BackupFilesTest {
     }
 
     @Test
-    void aBackupIsNamedByItsTimeAndRevisionAndOnlyItsOwnerMayReadIt() throws Exception {
+    void create_namesFileByTimeAndRevisionWithOwnerOnlyAccess() throws Exception {
         Backup backup = createBackup();
 
         assertEquals("etcd-20261201T000000Z-r3.db", backup.name());
@@ -128,9 +126,9 @@ class BackupFilesTest {
         files.verify(backup);
     }
 
-    /** A cluster that is created again from the same settings has the same member IDs. */
+    /** A cluster that is recreated with the same settings has the same member IDs. */
     @Test
-    void aBackupWithAHigherRevisionThanTheNewOneIsKeptAndReported() throws Exception {
+    void create_olderBackupHasHigherRevision_keepsAndReportsIt() throws Exception {
         Backup original = createBackup();
         database = new StoreWriter().member(MEMBER.hex()).put("a", "1").write();
         Backup backup = original;
@@ -140,13 +138,13 @@ class BackupFilesTest {
         }
 
         assertTrue(Files.exists(original.file()));
-        assertEquals(3, files.list().size(), "the others rotate as usual");
+        assertEquals(3, files.list().size(), "the other backups are still rotated");
         assertEquals(List.of(original), files.findHigherRevisions(backup));
     }
 
-    /** The checksum matches what the member sent, so only reading the file shows the damage. */
+    /** The checksum is valid, so only the structural check finds the corruption. */
     @Test
-    void aDamagedDatabaseMakesNoBackupAndTakesNoneAway() throws Exception {
+    void create_corruptDatabase_failsAndKeepsExistingBackups() throws Exception {
         Backup good = createBackup();
         now = now.plus(HOUR.multipliedBy(10));
         for (int offset = 3 * 4096; offset < 3 * 4096 + 16; offset++) {
@@ -156,22 +154,22 @@ class BackupFilesTest {
         String message =
                 assertThrows(SnapshotException.class, this::createBackup).getMessage();
 
-        assertTrue(message.startsWith("the snapshot of http://127.0.0.1:2379 is damaged and is not kept: "), message);
+        assertTrue(message.startsWith("The snapshot of http://127.0.0.1:2379 is corrupt and was discarded: "), message);
         assertEquals(List.of(good), files.list());
         files.deleteTempFiles();
         assertEquals(1, countFiles());
     }
 
     @Test
-    void anotherMembersDataIsNoBackup() {
+    void create_unexpectedMember_fails() {
         String message = assertThrows(SnapshotException.class, () -> files.create(fakeMember(), new MemberId(8), true))
                 .getMessage();
 
-        assertTrue(message.startsWith("member 7 answers at "), message);
+        assertEquals("Expected member 8 at http://127.0.0.1:2379, but found 7.", message);
     }
 
     @Test
-    void whatIsNeitherAmongTheNewestNorYoungIsDeleted() throws Exception {
+    void create_deletesOnlyBackupsBeyondCountAndAge() throws Exception {
         for (int hour = 0; hour < 8; hour++) {
             createBackup();
             now = now.plus(HOUR);
@@ -190,7 +188,7 @@ class BackupFilesTest {
     }
 
     @Test
-    void nothingIsDeletedWhileWritesAreMissingFromTheCluster() throws Exception {
+    void create_deletionDisabled_keepsAllBackups() throws Exception {
         for (int day = 0; day < 5; day++) {
             files.create(fakeMember(), MEMBER, false);
             now = now.plus(HOUR.multipliedBy(24));
@@ -200,7 +198,7 @@ class BackupFilesTest {
     }
 
     @Test
-    void aBackupFromBeforeARebuildIsNeverDeleted() throws Exception {
+    void create_afterRebuild_keepsBackupOfPreviousCluster() throws Exception {
         Backup before = createBackup();
         memberId = new MemberId(8);
         database = new StoreWriter().member(memberId.hex()).put("a", "1").write();
@@ -213,9 +211,9 @@ class BackupFilesTest {
                 List.of("etcd-20261205T000000Z-r2.db", "etcd-20261204T000000Z-r2.db", before.name()), backupNames());
     }
 
-    /** If the clock is set back by a year, the newest backup looks like the oldest. */
+    /** If the clock is set back by a year, the latest backup appears to be the oldest. */
     @Test
-    void aClockThatJumpsTakesNoNewBackupAway() throws Exception {
+    void create_clockSetBack_keepsRecentBackups() throws Exception {
         createBackup();
         now = now.plus(HOUR);
         createBackup();
@@ -227,7 +225,7 @@ class BackupFilesTest {
     }
 
     @Test
-    void oneChangedByteIsFoundAndTheFileIsKeptUnderAnotherName() throws Exception {
+    void verify_flippedBit_renamesFile() throws Exception {
         Backup backup = createBackup();
         try (RandomAccessFile file = new RandomAccessFile(backup.file().toFile(), "rw")) {
             file.seek(file.length() - 5000);
@@ -239,17 +237,17 @@ class BackupFilesTest {
         String message = assertThrows(SnapshotException.class, () -> files.verify(backup))
                 .getMessage();
 
-        assertTrue(message.contains(backup.name() + ".damaged is damaged: "), message);
+        assertTrue(message.contains(backup.name() + ".corrupt is corrupt: "), message);
         assertFalse(Files.exists(backup.file()));
         assertEquals(List.of(true), files.list().stream().map(Backup::corrupt).toList());
     }
 
     @Test
-    void whatAnAgentThatDiedHasLeftIsDeletedAndNothingElse() throws Exception {
+    void deleteTempFiles_deletesOnlyFilesOfThisHost() throws Exception {
         Backup backup = createBackup();
-        Files.writeString(directory.resolve("unfinished-host1"), "half");
-        Files.writeString(directory.resolve("unfinished-host1.part"), "half");
-        Path otherHostFile = Files.writeString(directory.resolve("unfinished-host2.part"), "half");
+        Files.writeString(directory.resolve("unfinished-host1"), "partial");
+        Files.writeString(directory.resolve("unfinished-host1.part"), "partial");
+        Path otherHostFile = Files.writeString(directory.resolve("unfinished-host2.part"), "partial");
 
         files.deleteTempFiles();
 
@@ -258,7 +256,7 @@ class BackupFilesTest {
     }
 
     @Test
-    void onceAWeekARehearsalIsToldWhatToFindInTheNewestBackup() throws Exception {
+    void create_requestsRehearsalOncePerWeek() throws Exception {
         now = Instant.now();
         Backup first = createBackup();
         String request = Files.readString(rehearsalFile());
@@ -273,15 +271,15 @@ class BackupFilesTest {
         assertEquals(next.name() + " 3 4000000001\n", Files.readString(rehearsalFile()));
     }
 
-    /** A member applies no writes while it hashes its keys. */
+    /** Hashing blocks writes on the member, so it must not be retried with every backup. */
     @Test
-    void aMemberWhoseHashWasOfNoUseIsAskedAgainADayLater() throws Exception {
+    void create_hashUnusable_retriesRehearsalAfterOneDay() throws Exception {
         compactRevision = 2;
         createBackup();
         now = now.plus(HOUR.multipliedBy(23));
         createBackup();
         assertEquals(1, hashCalls);
-        assertEquals("", Files.readString(rehearsalFile()), "the member has compacted what the backup still has");
+        assertEquals("", Files.readString(rehearsalFile()), "no rehearsal is requested after a concurrent compaction");
 
         compactRevision = -1;
         now = now.plus(HOUR);
@@ -290,21 +288,22 @@ class BackupFilesTest {
     }
 
     @Test
-    void noBackupFillsTheDisk() throws Exception {
+    void blocker_insufficientSpace_isReported() throws Exception {
         long free = Files.getFileStore(directory).getUsableSpace();
 
         String blocker = files.blocker(free).orElseThrow();
 
-        assertTrue(blocker.contains("would leave less than a tenth of the disk"), blocker);
+        assertTrue(blocker.contains("would leave less than 10% of the disk"), blocker);
     }
 
     @Test
-    void aDirectoryThatCannotBeMadeIsToldWithTheRemedy() {
+    void blocker_directoryCannotBeCreated_includesRemedy() {
         BackupFiles missingParent = new BackupFiles(
                 parent.resolve("not/there"), "host1", new Retention(1, HOUR), new FakeTime(System::nanoTime));
 
         String blocker = missingParent.blocker(1).orElseThrow();
 
-        assertTrue(blocker.contains("cannot be used") && blocker.contains("etcd-agent-adapt"), blocker);
+        assertTrue(
+                blocker.contains("Cannot use the backup directory") && blocker.contains("etcd-agent-adapt"), blocker);
     }
 }

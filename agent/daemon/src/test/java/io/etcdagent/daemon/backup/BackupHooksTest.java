@@ -44,12 +44,12 @@ class BackupHooksTest {
     }
 
     @Test
-    void allExecutablesRunInOrderOnceForEachBackup() throws IOException {
+    void poll_runsAllExecutablesInOrderOncePerBackup() throws IOException {
         createExecutable("to-s3");
         createExecutable("restic");
         createExecutable("restic.dpkg-dist");
         createExecutable("restic~");
-        Files.writeString(directory.resolve("README"), "no step");
+        Files.writeString(directory.resolve("README"), "not a hook");
         BackupHooks hooks = newBackupHooks();
 
         poll(hooks, 5);
@@ -62,7 +62,7 @@ class BackupHooksTest {
     }
 
     @Test
-    void aBackupThatComesWhileOneRunsIsTakenAwayToo() throws IOException {
+    void scheduleAll_whileHookIsRunning_runsItAgain() throws IOException {
         createExecutable("restic");
         BackupHooks hooks = newBackupHooks();
         runner.setResult(Optional.empty());
@@ -77,9 +77,9 @@ class BackupHooksTest {
     }
 
     @Test
-    void oneThatFailsIsToldAndRunsAgainAndKeepsNobodyElseFromIt() throws IOException {
+    void poll_hookFails_reportsErrorAndRetriesAfterOtherHooks() throws IOException {
         createExecutable("broken");
-        createExecutable("sound");
+        createExecutable("working");
         BackupHooks hooks = newBackupHooks();
         runner.setResult(Optional.of(new HookResult(false, "exit status 3")));
         poll(hooks, 5);
@@ -90,12 +90,12 @@ class BackupHooksTest {
         runner.setResult(SUCCESS);
         nanos += Duration.ofMinutes(6).toNanos();
         poll(hooks, 5);
-        assertEquals(List.of("broken", "sound", "broken"), runner.startedHooks());
+        assertEquals(List.of("broken", "working", "broken"), runner.startedHooks());
         assertEquals(Optional.empty(), hooks.lastError());
     }
 
     @Test
-    void withoutADirectoryThereIsNothingToDo() throws IOException {
+    void poll_missingDirectory_reportsNoError() throws IOException {
         Files.delete(directory);
         BackupHooks hooks = newBackupHooks();
 

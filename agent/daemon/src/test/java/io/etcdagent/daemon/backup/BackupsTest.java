@@ -23,17 +23,15 @@ import java.util.OptionalInt;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 
-/**
- * Tests the order of the members, of which m1 is the leader, and what is refused while a request is running. {@code
- * BackupSimulationTest} shows that the agents keep to that order.
- */
+/** m1 is the leader in all clusters. {@code BackupSimulationTest} verifies that the agents follow the ranking. */
 class BackupsTest {
 
     private static final OptionalInt INELIGIBLE = OptionalInt.empty();
 
-    /** The places of m1, m2 and m3 after a backup that one of them made; 0 if none did. */
+    /** Returns the ranks of m1, m2 and m3 after a backup by the given member, or after no backup if it is 0. */
     private static List<OptionalInt> ranks(ClusterFixture cluster, int lastMember) {
-        Optional<String> lastMemberId = Optional.of(id(lastMember).hex()).filter(hex -> lastMember > 0);
+        Optional<String> lastMemberId =
+                lastMember > 0 ? Optional.of(id(lastMember).hex()) : Optional.empty();
         return IntStream.rangeClosed(1, 3)
                 .mapToObj(local ->
                         Backups.rank(cluster.local(Optional.of(id(local))).cluster(), lastMemberId))
@@ -45,7 +43,7 @@ class BackupsTest {
     }
 
     @Test
-    void followersComeBeforeTheLeaderAndTakeTurns() {
+    void rank_followersAlternateBeforeLeader() {
         ClusterFixture cluster = ClusterFixture.of(3);
         assertEquals(order(2, 0, 1), ranks(cluster, 0));
         assertEquals(order(2, 1, 0), ranks(cluster, 2));
@@ -54,14 +52,14 @@ class BackupsTest {
     }
 
     @Test
-    void aMemberThatWasRolledBackMakesNone() {
+    void rank_rolledBackMember_isIneligible() {
         assertEquals(
                 List.of(OptionalInt.of(1), INELIGIBLE, OptionalInt.of(0)),
                 ranks(ClusterFixture.of(3).rolledBack(2), 0));
     }
 
     @Test
-    void neitherDoesOneThatDoesNotServe() {
+    void rank_memberNotServing_isIneligible() {
         List<ClusterFixture> clusters = List.of(
                 ClusterFixture.of(3).unreachable(2),
                 ClusterFixture.of(3).readFails(2),
@@ -71,9 +69,9 @@ class BackupsTest {
         }
     }
 
-    /** Whoever asks for a backup would take the end of the verification for it. */
+    /** Otherwise a client would mistake the result of the other request for its own. */
     @Test
-    void whileBackupsAreVerifiedNoneIsMadeOnRequestAndTheOtherWayRound() throws Exception {
+    void submit_otherRequestTypeRunning_isRefused() throws Exception {
         for (boolean verify : new boolean[] {true, false}) {
             Backups backups = newBackups();
             BackupsView view = backups.submit(new BackupRequest(verify));
@@ -84,7 +82,7 @@ class BackupsTest {
 
             assertEquals(RequestRefusedException.Reason.CONFLICT, exception.reason());
             assertEquals(
-                    "the agent is " + (verify ? "verifying the backups" : "making a backup") + "; try again after that",
+                    (verify ? "The backups are being verified." : "A backup is being created.") + " Try again later.",
                     exception.words());
         }
     }
@@ -102,7 +100,7 @@ class BackupsTest {
                 new BackupFiles(directory, "host1", retention, time),
                 new BackupHooks(directory, new FakeHooks(), time),
                 member -> {
-                    throw new AssertionError("no member is asked");
+                    throw new AssertionError("Unexpected member lookup");
                 },
                 () -> ClusterFixture.of(1).cluster(),
                 Optional::empty,
@@ -114,7 +112,7 @@ class BackupsTest {
     }
 
     @Test
-    void theOnlyMemberMakesThemAll() {
+    void rank_singleMember_isAlwaysFirst() {
         assertEquals(OptionalInt.of(0), Backups.rank(ClusterFixture.of(1).cluster(), Optional.of(id(1).hex())));
     }
 }

@@ -1,6 +1,7 @@
 package io.etcdagent.daemon.rollout;
 
 import io.etcdagent.daemon.etcd.MemberId;
+import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.RolloutKind;
 import io.etcdagent.protocol.RolloutView;
 import io.etcdagent.protocol.RolloutView.RolloutMemberState;

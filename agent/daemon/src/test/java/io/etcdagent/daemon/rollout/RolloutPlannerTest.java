@@ -2,6 +2,7 @@ package io.etcdagent.daemon.rollout;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.operation.RequestRefusedException;
 import io.etcdagent.daemon.testing.ClusterFixture;
