@@ -251,7 +251,7 @@
           </configuration>
         </plugin>
         <plugin>
-          <!-- Integration tests (*IT) run with "mvn verify" and need etcd or promtool on the PATH. -->
+          <!-- Integration tests (*IT) run with "mvn verify" and need etcd (in /usr/bin or ETCD_AGENT_TEST_ETCD_BIN) or promtool. -->
           <artifactId>maven-failsafe-plugin</artifactId>
           <version>${surefire.version}</version>
           <configuration>
