@@ -1106,13 +1106,17 @@ components:
     GateView:
       description: The result of evaluating a precondition.
       type: object
-      required: [name, hard, passed, evidence, overridden]
+      required: [name, hard, passed, evidence, next, overridden]
       properties:
         name: { type: string }
         hard: { type: boolean, description: Whether the gate cannot be overridden. }
         passed: { type: boolean }
         evidence: { type: string, description: The observation that the result is based on. }
-        remedy: { type: string, description: "What would clear it, absent when it passed." }
+        remedy: { type: string, description: Advice that is more than a single command. Absent if there is none. }
+        next:
+          type: array
+          description: The commands that help to resolve the failure, most useful first.
+          items: { $ref: "#/components/schemas/NextStep" }
         overridden: { type: boolean, description: Whether the gate failed but was overridden. }
         retryWith: { $ref: "#/components/schemas/RetryOption", description: "Absent if no option bypasses the gate, or if bypassing it is not advisable." }
         causedBy: { type: string, description: "The name of the gate whose failure explains this one. If that gate failed too, a client can omit this one." }

@@ -2,18 +2,20 @@ package io.etcdagent.protocol;
 
 import io.avaje.jsonb.Json;
 import java.util.List;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
- * One gate: a precondition, and what was found.
+ * The result of checking one gate, that is, one precondition of an operation.
  *
- * @param hard whether it cannot be overridden
- * @param evidence what was seen
- * @param remedy what would open it; absent if it passed
- * @param overridden whether it passed only because an operator overrides it
- * @param retryWith the option that gets the same command past this gate; absent if there is none, or if that is not
- *     advisable
- * @param causedBy the name of the gate whose failure explains this one; absent if this gate passed or failed for a reason of its own
+ * @param name the wire name of a {@link GateId}, possibly of a later version
+ * @param hard whether the gate cannot be overridden
+ * @param evidence what the agent observed, in complete sentences
+ * @param remedy advice that is more than a single command; absent if there is none
+ * @param next the commands that help to resolve the failure, most useful first
+ * @param overridden whether the gate passed only because an operator overrode it
+ * @param retryWith the option that lets the same command pass this gate; absent if none is advisable
+ * @param causedBy the name of another failed gate that fully explains this failure; absent if there is none
  */
 @Json
 public record GateView(
@@ -22,18 +24,48 @@ public record GateView(
         boolean passed,
         String evidence,
         @Nullable String remedy,
+        List<NextStep> next,
         boolean overridden,
         @Nullable RetryOption retryWith,
         @Nullable String causedBy) {
 
-    /** Creates a result without a retry option or a cause. */
+    /** Creates a result without next steps, a retry option or a cause. */
     public GateView(
             GateId id, boolean hard, boolean passed, String evidence, @Nullable String remedy, boolean overridden) {
-        this(id.wireName(), hard, passed, evidence, remedy, overridden, null, null);
+        this(id.wireName(), hard, passed, evidence, remedy, List.of(), overridden, null, null);
+    }
+
+    /** Returns the result of a hard gate that passed. */
+    public static GateView pass(GateId id, String evidence) {
+        return new GateView(id, true, true, evidence, null, false);
+    }
+
+    /** Returns the result of a hard gate that failed. */
+    public static GateView fail(GateId id, String evidence, NextStep... next) {
+        return new GateView(id.wireName(), true, false, evidence, null, List.of(next), false, null, null);
+    }
+
+    public GateView withRemedy(String advice) {
+        return new GateView(name, hard, passed, evidence, advice, next, overridden, retryWith, causedBy);
+    }
+
+    public GateView withoutCause() {
+        return new GateView(name, hard, passed, evidence, remedy, next, overridden, retryWith, null);
     }
 
     public boolean is(GateId id) {
         return name.equals(id.wireName());
+    }
+
+    /** Returns the remedy followed by the next steps, one line each. */
+    public List<String> advice() {
+        return Stream.concat(Stream.ofNullable(remedy), next.stream().map(NextStep::text))
+                .toList();
+    }
+
+    /** Returns whether this gate fails only because the given one does. */
+    public boolean isCausedBy(GateView cause) {
+        return !cause.passed && cause.name.equals(causedBy);
     }
 
     /** Returns the given gates without those that fail only because another gate in the list fails. */
@@ -43,14 +75,10 @@ public record GateView(
                 .toList();
     }
 
-    private boolean isCausedBy(GateView cause) {
-        return !cause.passed && cause.name.equals(causedBy);
-    }
-
     /**
-     * An option of etcd-agentctl, which adds it to the operator's command line and prints the result.
+     * An option that etcd-agentctl appends to the operator's command line to suggest a retry.
      *
-     * @param value absent for a flag
+     * @param value the option's argument; absent for a flag
      */
     @Json
     public record RetryOption(String option, @Nullable String value) {

@@ -48,10 +48,7 @@ final class GatesCommand implements Subcommand {
             String aside =
                     gate.overridden() ? " (overridden)" : gate.hard() || gate.passed() ? "" : " (can be overridden)";
             lines.add(mark + ' ' + Color.BOLD.apply(gate.name()) + aside + ": " + gate.evidence());
-            String remedy = gate.remedy();
-            if (remedy != null) {
-                lines.add("     next: " + remedy);
-            }
+            gate.advice().forEach(line -> lines.add("     next: " + line));
         }
         return lines;
     }

@@ -2,7 +2,6 @@ package io.etcdagent.ctl;
 
 import static io.etcdagent.ctl.terminal.Text.duration;
 import static io.etcdagent.ctl.terminal.Text.member;
-import static io.etcdagent.ctl.terminal.Text.prefixed;
 
 import io.etcdagent.ctl.terminal.Color;
 import io.etcdagent.ctl.terminal.Table;
@@ -230,7 +229,7 @@ final class OperationCommands {
                     throw new CommandException(
                             ExitCode.REFUSED,
                             "do not reboot this host now. " + gate.evidence(),
-                            prefixed("next: ", gate.remedy()));
+                            "next: " + String.join("; ", gate.advice()));
                 }
             }
         }

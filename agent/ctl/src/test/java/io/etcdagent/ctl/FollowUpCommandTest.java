@@ -25,7 +25,7 @@ import org.junit.jupiter.api.Timeout;
 class FollowUpCommandTest extends CtlFixture {
 
     private static GateView failed(String name, @Nullable RetryOption retry) {
-        return new GateView(name, false, false, "Evidence.", "Remedy", false, retry, null);
+        return new GateView(name, false, false, "Evidence.", "Remedy", List.of(), false, retry, null);
     }
 
     private static Script ended(OperationState state, GateView... gates) {
@@ -89,7 +89,15 @@ class FollowUpCommandTest extends CtlFixture {
     @Test
     void aSuccessfulDryRunOfARebuildPrintsTheRealCommand() throws Exception {
         GateView confirmed = new GateView(
-                GateId.CONFIRMED.wireName(), true, true, "", null, false, new RetryOption("--confirm", "1f"), null);
+                GateId.CONFIRMED.wireName(),
+                true,
+                true,
+                "",
+                null,
+                List.of(),
+                false,
+                new RetryOption("--confirm", "1f"),
+                null);
 
         assertEquals(
                 OperationRequest.of(OperationKind.REBUILD).withBackup("b.db").withCluster("1f"),

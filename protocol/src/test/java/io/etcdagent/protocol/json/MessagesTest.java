@@ -75,9 +75,9 @@ class MessagesTest {
     @Test
     void read_unknownFields_areIgnored() throws MalformedMessageException {
         GateView gate = read(
-                "{\"name\":\"n\",\"weight\":{\"a\":[1,{\"b\":null}]},\"hard\":true,\"passed\":false,\"evidence\":\"e\",\"z\":1.5}",
+                "{\"name\":\"n\",\"weight\":{\"a\":[1,{\"b\":null}]},\"hard\":true,\"passed\":false,\"evidence\":\"e\",\"next\":[],\"z\":1.5}",
                 GateView.class);
-        assertEquals(new GateView("n", true, false, "e", null, false, null, null), gate);
+        assertEquals(new GateView("n", true, false, "e", null, List.of(), false, null, null), gate);
     }
 
     @Test

@@ -78,7 +78,8 @@ public final class HealthMonitor implements AutoCloseable {
      *
      * @param process the main process of the unit at that time
      */
-    private record UnitStatus(Optional<UnitState> state, Optional<String> failure, Optional<ProcessHandle> process) {
+    private record UnitStatus(
+            Optional<UnitState> state, Optional<UnitException> failure, Optional<ProcessHandle> process) {
 
         /** Whether the answer still holds because the same process runs, which saves a call of systemctl. */
         boolean isCurrent() {
@@ -337,7 +338,7 @@ public final class HealthMonitor implements AutoCloseable {
                     state.mainPid() > 0 ? ProcessHandle.of(state.mainPid()) : Optional.empty();
             unitStatus = new UnitStatus(Optional.of(state), Optional.empty(), process);
         } catch (UnitException e) {
-            unitStatus = new UnitStatus(Optional.empty(), Optional.of(e.getMessage()), Optional.empty());
+            unitStatus = new UnitStatus(Optional.empty(), Optional.of(e), Optional.empty());
         }
         lastUnitStatus = Optional.of(unitStatus);
         return unitStatus;

@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.cluster;
 
+import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.daemon.unit.UnitState;
 import io.etcdagent.protocol.HealthReport.ExternalChange;
 import java.time.Duration;
@@ -18,13 +19,13 @@ import java.util.Optional;
 public record HealthObservation(
         ClusterView cluster,
         Optional<UnitState> unit,
-        Optional<String> unitFailure,
+        Optional<UnitException> unitFailure,
         Instant observedAt,
         Optional<ExternalChange> externalChange) {
 
     /** An observation without a foreign change. */
     public HealthObservation(
-            ClusterView cluster, Optional<UnitState> unit, Optional<String> unitFailure, Instant observedAt) {
+            ClusterView cluster, Optional<UnitState> unit, Optional<UnitException> unitFailure, Instant observedAt) {
         this(cluster, unit, unitFailure, observedAt, Optional.empty());
     }
 
@@ -40,7 +41,12 @@ public record HealthObservation(
                         Optional.of(reason),
                         observedAtNanos),
                 Optional.empty(),
-                Optional.of(reason),
+                Optional.of(new UnitException(reason)),
                 observedAt);
+    }
+
+    /** Returns why the unit's state could not be read. */
+    public String unitFailureMessage() {
+        return unitFailure.map(UnitException::getMessage).orElse("unknown error");
     }
 }

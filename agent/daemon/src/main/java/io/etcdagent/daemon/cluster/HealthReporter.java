@@ -277,8 +277,8 @@ public final class HealthReporter {
     private Optional<String> unitProblem(HealthObservation observation) {
         UnitState unit = observation.unit().orElse(null);
         if (unit == null) {
-            return Optional.of("The state of " + node.unitName() + " could not be read: "
-                    + observation.unitFailure().orElse("no reason was given"));
+            return Optional.of(
+                    "The state of " + node.unitName() + " could not be read: " + observation.unitFailureMessage());
         }
         if (unit.isActive()) {
             return Optional.empty();

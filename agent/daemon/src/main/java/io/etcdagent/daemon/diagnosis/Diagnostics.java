@@ -86,7 +86,7 @@ public final class Diagnostics implements Supplier<DiagnosisReport> {
                     "etcd's configuration, and so its data directory, is not known; see: etcd-agent --check-config");
         }
         if (observation.unit().isEmpty()) {
-            skippedChecks.add("The unit: " + observation.unitFailure().orElse("no reason was given"));
+            skippedChecks.add("The unit: " + observation.unitFailureMessage());
         }
         boolean down = observation.unit().filter(state -> state.mainPid() == 0).isPresent();
         EtcdLog log = readLog(observation, member.flatMap(LocalMember::logFile), skippedChecks);

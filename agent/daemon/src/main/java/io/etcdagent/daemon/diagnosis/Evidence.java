@@ -11,6 +11,7 @@ import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.etcd.MemberStatus;
+import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.daemon.unit.UnitState;
 import io.etcdagent.daemon.unit.UnitState.ActiveState;
 import java.net.URI;
@@ -22,7 +23,6 @@ import java.util.function.Function;
 import java.util.function.Predicate;
 import java.util.regex.Pattern;
 import java.util.stream.Collectors;
-import java.util.stream.Stream;
 
 /**
  * Everything that a diagnosis is based on, as of one check, and the conditions of failures that depend on it. Makes no
@@ -381,8 +381,7 @@ record Evidence(
                                 + state.describeRestarts()
                                         .map(description -> "; " + description)
                                         .orElse(""))
-                        .orElseGet(() -> " is in a state that could not be read: "
-                                + observation.unitFailure().orElse("no reason was given"))
+                        .orElseGet(() -> " is in a state that could not be read: " + observation.unitFailureMessage())
                 + ".";
     }
 
@@ -410,11 +409,11 @@ record Evidence(
     }
 
     /** The state of the unit could not be read, for one of these reasons. */
-    static Condition unitFailure(String... reasons) {
+    static Condition unitFailure(UnitException.Kind... kinds) {
         return evidence -> ConditionResult.proven(evidence.observation()
                 .unitFailure()
-                .filter(message -> Stream.of(reasons).anyMatch(message::contains))
-                .map(message -> message + "."));
+                .filter(e -> List.of(kinds).contains(e.kind()))
+                .map(e -> e.getMessage() + "."));
     }
 
     ConditionResult stoppedForMaintenance() {

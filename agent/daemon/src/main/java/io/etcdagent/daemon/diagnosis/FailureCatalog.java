@@ -20,6 +20,7 @@ import io.etcdagent.daemon.cluster.RollbackDetector;
 import io.etcdagent.daemon.cluster.TlsAdvice;
 import io.etcdagent.daemon.diagnosis.Failure.Builder;
 import io.etcdagent.daemon.diagnosis.Failure.Severity;
+import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.protocol.DiagnosisId;
 import java.util.List;
 import java.util.Optional;
@@ -60,13 +61,13 @@ final class FailureCatalog {
                     .thenStart()
                     .warning("Do not start {unit} by hand: its disruption record would stay.", NOT_RECOMMENDED),
             failure(DiagnosisId.UNIT_MASKED, FATAL)
-                    .provenBy(unitFailure("is masked"))
+                    .provenBy(unitFailure(UnitException.Kind.MASKED))
                     .describe("{unit} is masked, so nobody can start it.")
                     .nextStep("Find out who masked it and why; then: systemctl unmask {unit}")
                     .thenStart()
                     .warning("Do not unmask it while somebody works on its data.", NOT_RECOMMENDED),
             failure(DiagnosisId.UNIT_UNUSABLE, FATAL)
-                    .provenBy(unitFailure("systemd has no unit", "systemd could not load"))
+                    .provenBy(unitFailure(UnitException.Kind.NOT_FOUND, UnitException.Kind.LOAD_FAILED))
                     .describe("systemd has no usable unit {unit}.")
                     .nextStep("systemctl status {unit}")
                     .nextStep(

@@ -1,88 +1,86 @@
 package io.etcdagent.daemon.gates;
 
-import static io.etcdagent.daemon.gates.Gate.fail;
-import static io.etcdagent.daemon.gates.Gate.pass;
+import static io.etcdagent.daemon.gates.GateMessages.DIAGNOSE;
+import static io.etcdagent.daemon.gates.GateResult.fail;
+import static io.etcdagent.daemon.gates.GateResult.pass;
 
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
+import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberStatus;
-import io.etcdagent.daemon.gates.Gate.GateResult;
 import io.etcdagent.protocol.FileSize;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.GateView.RetryOption;
+import io.etcdagent.protocol.NextStep;
+import java.util.List;
 import java.util.Optional;
 import java.util.OptionalLong;
 import java.util.Set;
 
 /**
- * A member's disk has room for the second backend file that a defragmentation writes. Without it, etcd before 3.6 may
- * panic, and the partial file fills the disk (etcd issues 15001 and 18810).
+ * Checks that a member's disk has room for the temporary database file that a defragmentation writes. Otherwise etcd
+ * before 3.6 may panic, and the partial file fills the disk (etcd issues 15001 and 18810).
  */
 public final class DiskSpaceGate {
+
+    private static final String CLEAR_ALARMS_COMMAND = "etcd-agentctl alarms clear";
+    private static final String FREE_SPACE_REMEDY = "Free disk space or grow the file system.";
 
     private DiskSpaceGate() {}
 
     /**
-     * Checks this node's member before {@code defragment}. A known shortage cannot be overridden; an operator may vouch
-     * for a disk that the agent cannot inspect.
+     * Checks the local member before a defragmentation. The gate is hard if the free space is known, and soft if the agent
+     * cannot measure it.
      */
     public static GateView checkLocalMember(ClusterView cluster, OptionalLong freeBytes, Set<GateId> overrides) {
         Optional<MemberStatus> status = cluster.localId().flatMap(cluster::status);
         if (status.isEmpty()) {
-            return fail("The local member does not report the size of its backend file.", "See: etcd-agentctl diagnose")
-                    .toView(GateId.DISK_SPACE, true, overrides);
+            return fail("The local member does not report its database size.", DIAGNOSE)
+                    .toView(GateId.DISK_SPACE);
         }
         String label = cluster.label(status.get().memberId());
         long required = status.get().defragmentSpaceBytes();
         if (freeBytes.isEmpty()) {
-            return unknown(label, required, "Check the file system of its data directory with df")
-                    .retryWith(RetryOption.override(GateId.DISK_SPACE))
+            return fail(describeUnknownSpace(label, required), new NextStep("To check the free space", "df -h"))
+                    .withRetry(RetryOption.override(GateId.DISK_SPACE))
                     .toView(GateId.DISK_SPACE, false, overrides);
         }
-        return known(label, required, freeBytes.getAsLong(), "Free that much on its file system, or enlarge it")
-                .toView(GateId.DISK_SPACE, true, overrides);
+        return compare(label, required, freeBytes.getAsLong()).toView(GateId.DISK_SPACE);
     }
 
     /**
-     * Checks any member before it is defragmented under the alarm NOSPACE. The agent on its own host measures its disk
-     * directly, so the remedy sends the operator there.
+     * Checks any member before it is defragmented to clear the NOSPACE alarm. The next steps point to the member's host,
+     * where an agent can measure the disk directly.
      */
-    public static GateView checkForAlarmClearing(MemberObservation member, boolean isLocal, OptionalLong freeBytes) {
-        String label = member.member().label();
-        long required = member.status().orElseThrow().defragmentSpaceBytes();
-        String onItsHost = "On the host of " + member.member().name();
-        String byHand =
-                "check df, then: etcdctl --endpoints " + member.endpoint().orElseThrow()
-                        + " --command-timeout 1h defrag; then on any host with an agent: etcd-agentctl alarms clear";
-        GateResult finding = freeBytes.isPresent()
-                ? known(
-                        label,
-                        required,
-                        freeBytes.getAsLong(),
-                        onItsHost
-                                + ", free that much or enlarge the file system, then run there: etcd-agentctl alarms clear")
-                : unknown(
-                        label,
-                        required,
-                        onItsHost
-                                + (isLocal ? ", " : ", run: etcd-agentctl alarms clear. If it has no agent, ")
-                                + byHand);
-        return finding.toView(GateId.DISK_SPACE, true, Set.of());
+    public static GateView checkForAlarmClearing(MemberObservation observation, boolean local, OptionalLong freeBytes) {
+        Member member = observation.member();
+        long required = observation.status().orElseThrow().defragmentSpaceBytes();
+        NextStep clearOnHost = GateMessages.runOn(List.of(member), CLEAR_ALARMS_COMMAND);
+        if (freeBytes.isPresent()) {
+            return compare(member.label(), required, freeBytes.getAsLong(), clearOnHost)
+                    .toView(GateId.DISK_SPACE);
+        }
+        NextStep defragment = new NextStep(
+                (local ? "Check the free space on this host" : "If that host has no agent, check its free space")
+                        + ", then run",
+                "etcdctl --endpoints " + observation.endpoint().orElseThrow() + " --command-timeout 1h defrag");
+        NextStep clear = new NextStep("After that, on any host with an agent", CLEAR_ALARMS_COMMAND);
+        String evidence = describeUnknownSpace(member.label(), required);
+        GateResult result = local ? fail(evidence, defragment, clear) : fail(evidence, clearOnHost, defragment, clear);
+        return result.toView(GateId.DISK_SPACE);
     }
 
-    private static GateResult known(String label, long required, long free, String remedy) {
-        String evidence = label + " needs " + FileSize.format(required) + " of disk space to defragment, and has "
+    private static GateResult compare(String label, long required, long free, NextStep... next) {
+        String evidence = label + " needs " + FileSize.format(required) + " of free disk space to defragment and has "
                 + FileSize.format(free);
         return free >= required
                 ? pass(evidence + ".")
-                : fail(evidence + ": " + FileSize.format(required - free) + " is missing.", remedy);
+                : fail(evidence + " (" + FileSize.format(required - free) + " short).", FREE_SPACE_REMEDY, next);
     }
 
-    private static GateResult unknown(String label, long required, String remedy) {
-        return fail(
-                label + " needs " + FileSize.format(required)
-                        + " of disk space to defragment, and no agent confirms that it has that much.",
-                remedy);
+    private static String describeUnknownSpace(String label, long required) {
+        return label + " needs " + FileSize.format(required)
+                + " of free disk space to defragment, but its free space is unknown.";
     }
 }

@@ -10,29 +10,29 @@ import java.util.EnumSet;
 import java.util.List;
 import java.util.Set;
 
-/** The gate that judges the action itself: etcd is stopped or started only if the preflight allows its next start. */
+/** Allows etcd to be stopped or started only if the preflight accepts its next start. */
 public final class NextStartGate {
 
     private NextStartGate() {}
 
-    /** Before a stop that a start will follow: fails unless the member would come back without harm. */
+    /** Checks a stop that a start will follow. Fails unless the member would start again safely. */
     public static GateView checkRestart(PreflightReport report) {
         return evaluate(report, report.restartBlockers());
     }
 
-    /** Before a start: fails only if it would do harm. A start that merely fails is reported with etcd's own error. */
+    /** Checks a start. Fails only if the start would be harmful, because a failed start reports etcd's own error. */
     public static GateView checkStart(PreflightReport report) {
         return evaluate(report, report.startBlockers());
     }
 
     /**
-     * Before a recovery or a rebuild, which could not be finished or undone if the new member did not start. The old data
-     * does not matter to them, and they have their own gates for the peer URL.
+     * Checks a recovery or a rebuild, which can be neither finished nor undone if the new member does not start. Both
+     * replace the old data and have their own gates for the peer URL.
      */
     public static GateView checkReplacement(PreflightReport report, OperationKind kind) {
         Set<Kind> irrelevant = EnumSet.of(Kind.NO_DATA, Kind.WRONG_DATA, Kind.NO_DATABASE, Kind.PEER_URL_MISMATCH);
         if (kind == OperationKind.REBUILD) {
-            // A rebuilt cluster has no other member whose version counts.
+            // A rebuilt cluster has no other members to be compatible with.
             irrelevant.add(Kind.VERSION_SKEW);
         }
         return checkRestart(report.excluding(irrelevant));
@@ -40,7 +40,8 @@ public final class NextStartGate {
 
     private static GateView evaluate(PreflightReport report, List<PreflightFinding> blockers) {
         String evidence = report.summary(blockers);
-        return (blockers.isEmpty() ? Gate.pass(evidence) : Gate.fail(evidence, PreflightReport.remedies(blockers)))
-                .toView(GateId.NEXT_START, true, Set.of());
+        return blockers.isEmpty()
+                ? GateView.pass(GateId.NEXT_START, evidence)
+                : GateView.fail(GateId.NEXT_START, evidence).withRemedy(PreflightReport.remedies(blockers));
     }
 }

@@ -1,13 +1,17 @@
 package io.etcdagent.daemon.gates;
 
-import static io.etcdagent.daemon.gates.Gate.fail;
 import static io.etcdagent.daemon.gates.Gate.hard;
-import static io.etcdagent.daemon.gates.Gate.pass;
+import static io.etcdagent.daemon.gates.GateMessages.CHECK_HEALTH;
+import static io.etcdagent.daemon.gates.GateMessages.SHOW_ALARMS;
+import static io.etcdagent.daemon.gates.GateMessages.SHOW_LOCK;
+import static io.etcdagent.daemon.gates.GateMessages.join;
+import static io.etcdagent.daemon.gates.GateMessages.sentences;
+import static io.etcdagent.daemon.gates.GateResult.fail;
+import static io.etcdagent.daemon.gates.GateResult.pass;
 
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.etcd.Alarm;
 import io.etcdagent.daemon.etcd.Member;
-import io.etcdagent.daemon.gates.Gate.GateResult;
 import io.etcdagent.daemon.gates.StopGates.RecordState;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
@@ -17,12 +21,12 @@ import java.util.Optional;
 import java.util.Set;
 
 /**
- * What must hold before the NOSPACE alarm is cleared, and again before each member is defragmented for that. While the
- * alarm is active, etcd rejects every new lease, so nobody can take the restart lock.
+ * The gates for clearing the NOSPACE alarm, checked again before each member is defragmented. etcd rejects new leases
+ * while the alarm is active, so the restart lock cannot be acquired.
  */
 public final class NospaceGates {
 
-    /** In the order in which operators read them. */
+    /** The gates in display order. */
     public static final List<Gate<NospaceContext>> GATES = List.of(
             hard(GateId.CLUSTER_REACHABLE, context -> clusterReachable(context.cluster())),
             hard(GateId.NO_SPACE_ALARM, context -> noSpaceAlarm(context.cluster())),
@@ -31,87 +35,76 @@ public final class NospaceGates {
             hard(GateId.NO_OTHER_DISRUPTION, context -> StopGates.noOtherDisruption(context.record())),
             hard(GateId.LOCK_FREE, context -> lockFree(context.lockQueue())));
 
-    private static final String LOOK_AT_HEALTH = "See: etcd-agentctl health";
-
     private NospaceGates() {}
 
     /**
-     * All facts that these gates use.
+     * The input of the NOSPACE gates.
      *
-     * @param cluster a fresh check of all members
-     * @param lockQueue the operations that hold the restart lock or wait for it, in words; empty if the queue could not
-     *     be read
+     * @param cluster a fresh observation of all members
+     * @param lockQueue descriptions of the lock's holder and waiters; empty if the queue could not be read
      */
     public record NospaceContext(ClusterView cluster, Optional<List<String>> lockQueue, RecordState record) {}
 
-    /** Checks every gate, always in the same order; only the first one if the cluster is unknown. */
+    /** Evaluates every gate in order, or only the first one if the cluster is unreachable. */
     public static List<GateView> check(NospaceContext context) {
-        return Gate.check(whyUnknown(context.cluster()).isEmpty() ? GATES : GATES.subList(0, 1), context, Set.of());
+        return Gate.check(findReadError(context.cluster()).isEmpty() ? GATES : GATES.subList(0, 1), context, Set.of());
     }
 
-    private static Optional<String> whyUnknown(ClusterView cluster) {
+    private static Optional<String> findReadError(ClusterView cluster) {
         return cluster.alarmsFailure()
-                .or(() -> cluster.members().isEmpty() ? Optional.of("there is no member list") : Optional.empty());
+                .or(() -> cluster.members().isEmpty() ? Optional.of("no member list is available") : Optional.empty());
     }
 
     private static GateResult clusterReachable(ClusterView cluster) {
-        return whyUnknown(cluster)
-                .map(reason ->
-                        fail("The alarms could not be read: " + reason, "Restore the quorum first. " + LOOK_AT_HEALTH))
-                .orElseGet(() -> pass("The cluster has a quorum, and its alarms could be read."));
+        return findReadError(cluster)
+                .map(error -> fail("Cannot read the alarms: " + error + ".", "Restore the quorum first.", CHECK_HEALTH))
+                .orElseGet(() -> pass("The cluster has a quorum, and its alarms are readable."));
     }
 
     private static GateResult noSpaceAlarm(ClusterView cluster) {
         return cluster.alarms().stream().anyMatch(NospaceGates::isNoSpace)
                 ? pass("A NOSPACE alarm is active.")
-                : fail(
-                        "No NOSPACE alarm is active: etcd accepts writes.",
-                        "There is nothing to clear. See: etcd-agentctl alarms");
+                : fail("No NOSPACE alarm is active, so there is nothing to clear.", SHOW_ALARMS);
     }
 
     private static GateResult noOtherAlarm(ClusterView cluster) {
-        List<Alarm> others =
+        List<Alarm> otherAlarms =
                 cluster.alarms().stream().filter(alarm -> !isNoSpace(alarm)).toList();
-        return others.isEmpty()
-                ? pass("No other alarm is active.")
-                : fail(
-                        "Other active alarms: "
-                                + StopGates.joined(
-                                        others,
-                                        alarm -> alarm.kind() + " at "
-                                                + alarm.member().hex())
-                                + ".",
-                        "A member whose data is corrupt must be replaced; this alarm is never disarmed here. See:"
-                                + " etcd-agentctl alarms");
+        if (otherAlarms.isEmpty()) {
+            return pass("No other alarm is active.");
+        }
+        return fail(
+                "Other active alarms: "
+                        + join(
+                                otherAlarms,
+                                alarm -> alarm.kind() + " on " + alarm.member().hex()) + ".",
+                "This command never disarms other alarms. A member with corrupt data must be replaced.",
+                SHOW_ALARMS);
     }
 
     private static boolean isNoSpace(Alarm alarm) {
         return alarm.kind().equals("NOSPACE");
     }
 
+    /** A member does not respond while it is being defragmented, so all others must be healthy. */
     private static GateResult allMembersHealthy(ClusterView cluster) {
-        List<String> unhealthy = new ArrayList<>();
+        List<String> problems = new ArrayList<>();
         for (Member member : cluster.members().orElseThrow().members()) {
-            cluster.unhealthyReason(member).ifPresent(unhealthy::add);
+            cluster.unhealthyReason(member).ifPresent(problems::add);
         }
         if (cluster.isListStale()) {
-            unhealthy.add("no quorum confirms the member list now");
+            problems.add("The member list is not confirmed by a quorum");
         }
-        return unhealthy.isEmpty()
-                ? pass("Every member is healthy.")
-                : fail(
-                        String.join("; ", unhealthy) + ".",
-                        "A member does not answer while it is defragmented, so all others must. " + LOOK_AT_HEALTH);
+        return problems.isEmpty() ? pass("All members are healthy.") : fail(sentences(problems), CHECK_HEALTH);
     }
 
+    /** An operation that waits for the lock would proceed as soon as the alarm is cleared. */
     private static GateResult lockFree(Optional<List<String>> queue) {
-        String remedy =
-                "Whoever waits for the lock would continue as soon as the alarm is cleared. See: etcd-agentctl lock";
         if (queue.isEmpty()) {
-            return fail("The queue for the restart lock could not be read.", remedy);
+            return fail("Cannot read the queue of the restart lock.", SHOW_LOCK);
         }
         return queue.get().isEmpty()
-                ? pass("Nobody holds the restart lock or waits for it.")
-                : fail("The restart lock is held or waited for: " + String.join("; ", queue.get()) + ".", remedy);
+                ? pass("The restart lock is free.")
+                : fail("The restart lock is in use: " + String.join(", ", queue.get()) + ".", SHOW_LOCK);
     }
 }

@@ -5,71 +5,79 @@ import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.etcd.MemberStatus;
+import io.etcdagent.protocol.NextStep;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
-import java.util.stream.Collectors;
 
 /**
- * The member list, split into this node's member and all others, which keep the cluster going while this one is down.
+ * The members that must keep the cluster available while the local member is down.
  *
- * @param list the member list that {@code seen} is based on
- * @param local this node's entry in the list; empty once it has been removed
+ * @param list the member list of {@code cluster}
+ * @param local the local member's entry; empty if it has been removed
  */
 record OtherMembers(MemberList list, Optional<Member> local, ClusterView cluster) {
 
-    /** All other members, including learners. */
+    boolean isLocal(Member member) {
+        return member.equals(local.orElse(null));
+    }
+
+    /** Returns all other members, including learners. */
     List<Member> all() {
-        return list.members().stream()
-                .filter(member -> local.filter(member::equals).isEmpty())
-                .toList();
+        return list.members().stream().filter(member -> !isLocal(member)).toList();
     }
 
     List<Member> voters() {
         return all().stream().filter(member -> !member.learner()).toList();
     }
 
-    /** The other voters that are healthy. */
     List<Member> healthyVoters() {
-        return voters().stream().filter(member -> cluster.isHealthy(member)).toList();
+        return voters().stream().filter(cluster::isHealthy).toList();
     }
 
-    /** The other voters that are not healthy, each with the reason. */
-    List<String> unhealthyVoters() {
-        return voters().stream()
+    List<Member> unhealthyVoters() {
+        return voters().stream().filter(member -> !cluster.isHealthy(member)).toList();
+    }
+
+    /** Returns one or more sentences for each unhealthy voter. */
+    String describeUnhealthyVoters() {
+        return GateMessages.sentences(voters().stream()
                 .flatMap(member -> cluster.unhealthyReason(member).stream())
-                .toList();
+                .toList());
+    }
+
+    NextStep diagnoseUnhealthyVoters() {
+        List<Member> unhealthy = unhealthyVoters();
+        return unhealthy.isEmpty()
+                ? GateMessages.CHECK_HEALTH
+                : GateMessages.runOn(unhealthy, "etcd-agentctl diagnose");
     }
 
     /**
-     * Whether the healthy voters are a quorum without this member. Like etcd, this counts all voters on the list,
-     * started or not, dead or alive. A list without any voter, which cannot exist, still needs one.
+     * Returns whether the healthy voters form a quorum without the local member. As in etcd, the quorum size depends on all
+     * listed voters, including unstarted and dead ones. It is at least one.
      */
     boolean hasQuorum() {
         return healthyVoters().size() >= list.quorum();
     }
 
-    /** The numbers behind {@link #hasQuorum}, without a full stop. */
-    String quorumCount() {
-        List<Member> healthy = healthyVoters();
-        return healthy.size() + " healthy without this member (" + (healthy.isEmpty() ? "none" : labels(healthy))
-                + "), " + list.quorum() + " of " + list.voters().size() + " voters needed";
+    /** Returns a sentence with the numbers that {@link #hasQuorum} compares. */
+    String describeQuorum() {
+        int healthy = healthyVoters().size();
+        String remaining = healthy == 1 ? "1 healthy voter" : healthy + " healthy voters";
+        String required = list.quorum() == 1 ? "1 is" : list.quorum() + " are";
+        return (hasQuorum() || healthy == 0 ? "" : "Only ") + remaining + " would remain; " + required + " required.";
     }
 
-    /** The status that a member returned, if any. */
     Optional<MemberStatus> status(Member member) {
         return cluster.status(member.id());
     }
 
-    /** The leader that each answering member names; {@link MemberId#NONE} if it knows of none. */
+    /** Returns the leader reported by each responding member, or {@link MemberId#NONE} if it has no leader. */
     Map<Member, MemberId> leaders() {
         Map<Member, MemberId> leaders = new LinkedHashMap<>();
         all().forEach(member -> status(member).ifPresent(status -> leaders.put(member, status.leader())));
         return leaders;
-    }
-
-    static String labels(List<Member> members) {
-        return members.stream().map(Member::label).collect(Collectors.joining(", "));
     }
 }

@@ -1,15 +1,14 @@
 package io.etcdagent.daemon.gates;
 
-import static io.etcdagent.daemon.gates.Gate.fail;
-import static io.etcdagent.daemon.gates.Gate.pass;
-
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.TlsAdvice;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
-import java.util.Set;
 
-/** The running peers would let this member back in: a restart ends connections that may have outlived their certificates. */
+/**
+ * Checks that the peers would accept new connections from the local member. Established connections can outlive their
+ * certificates, and a restart closes them.
+ */
 public final class PeerTlsGate {
 
     private PeerTlsGate() {}
@@ -17,13 +16,13 @@ public final class PeerTlsGate {
     /**
      * Evaluates the gate.
      *
-     * @param unit the name of etcd's unit, for the remedy
+     * @param unit the name of etcd's unit, used in the remedy
      */
     public static GateView check(ClusterView cluster, String unit) {
         return TlsAdvice.forPeers(cluster)
-                .map(advice ->
-                        fail("This member could not rejoin after a restart. " + advice.cause(), advice.remedy(unit)))
-                .orElseGet(() -> pass("No TLS handshake with a peer fails."))
-                .toView(GateId.PEER_TLS, true, Set.of());
+                .map(advice -> GateView.fail(
+                                GateId.PEER_TLS, "This member could not rejoin after a restart. " + advice.cause())
+                        .withRemedy(advice.remedy(unit)))
+                .orElseGet(() -> GateView.pass(GateId.PEER_TLS, "No TLS handshake with a peer has failed."));
     }
 }

@@ -1,33 +1,36 @@
 package io.etcdagent.daemon.gates;
 
-import static io.etcdagent.daemon.gates.Gate.fail;
 import static io.etcdagent.daemon.gates.Gate.hard;
-import static io.etcdagent.daemon.gates.Gate.pass;
 import static io.etcdagent.daemon.gates.Gate.soft;
+import static io.etcdagent.daemon.gates.GateMessages.join;
+import static io.etcdagent.daemon.gates.GateMessages.labels;
+import static io.etcdagent.daemon.gates.GateMessages.sentences;
+import static io.etcdagent.daemon.gates.GateResult.fail;
+import static io.etcdagent.daemon.gates.GateResult.pass;
 
 import io.etcdagent.daemon.cluster.ClusterView;
+import io.etcdagent.daemon.cluster.ClusterView.ClusterMismatch;
 import io.etcdagent.daemon.cluster.HealthObservation;
 import io.etcdagent.daemon.cluster.Liveness;
 import io.etcdagent.daemon.cluster.OtherClusters;
 import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberList;
-import io.etcdagent.daemon.gates.Gate.GateResult;
 import io.etcdagent.daemon.unit.ManualCommands;
 import io.etcdagent.daemon.unit.UnitState;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView.RetryOption;
+import io.etcdagent.protocol.NextStep;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 import java.util.OptionalLong;
 import java.util.Set;
 import java.util.function.Predicate;
-import java.util.stream.Collectors;
 
-/** What must hold before a new cluster is created from the data on this node alone. */
+/** The gates for creating a new cluster from the data on this node. */
 public final class RebuildGates {
 
-    /** In the order in which operators read them. */
+    /** The gates in display order. */
     public static final List<Gate<RebuildContext>> GATES = List.of(
             hard(GateId.UNIT_KNOWN, context -> StopGates.unitKnown(context.observation(), context.manualCommands())),
             hard(GateId.NO_QUORUM, RebuildGates::noQuorum),
@@ -35,17 +38,17 @@ public final class RebuildGates {
             hard(GateId.DATA_SOURCE, context -> dataSource(context.source())),
             soft(GateId.INTACT_DATA, context -> intactData(context.corruption())),
             soft(GateId.WAL_APPLIED, RebuildGates::walApplied),
-            soft(GateId.LATEST_DATA, RebuildGates::newestData),
+            soft(GateId.LATEST_DATA, RebuildGates::latestData),
             hard(GateId.CONFIRMED, context -> confirmed(context.confirmation())));
 
     private RebuildGates() {}
 
     /**
-     * All facts that these gates use.
+     * The input of the rebuild gates.
      *
-     * @param otherClusters describes the other clusters that this node's peers serve
-     * @param peers the other members; if there is no member list, those in etcd's settings
-     * @param corruption what is wrong with the data; empty also if it has not been checked yet
+     * @param otherClusters a description of any other clusters that this node's peers serve
+     * @param peers the other members, taken from etcd's settings if no member list is available
+     * @param corruption the corruption found in the source; empty if there is none or it has not been checked yet
      */
     public record RebuildContext(
             HealthObservation observation,
@@ -69,45 +72,46 @@ public final class RebuildGates {
     }
 
     /**
-     * Another member.
+     * Another member of the old cluster.
      *
-     * @param commitIndex empty if it returns no status
+     * @param commitIndex empty if the member returned no status
      */
     public record Peer(
             String label, boolean voter, Liveness liveness, OptionalLong commitIndex, OptionalLong revision) {
 
-        private boolean isAliveButSilent() {
+        private boolean isAliveButUnresponsive() {
             return liveness == Liveness.ALIVE && commitIndex.isEmpty();
         }
 
+        /** Returns the state of the peer as a sentence without a final period. */
         public String describe() {
             if (commitIndex.isPresent()) {
                 return label + " has index " + commitIndex.getAsLong()
                         + (revision.isPresent() ? ", revision " + revision.getAsLong() : "");
             }
             return switch (liveness) {
-                case ALIVE -> label + " is running, but does not report its data";
+                case ALIVE -> label + " is running but does not report its status";
                 case DEAD -> label + " is down; if its data is intact, start it instead of rebuilding";
-                case UNKNOWN -> label + " is unreachable, and may still be running";
+                case UNKNOWN -> label + " is unreachable and may still be running";
             };
         }
     }
 
     /**
-     * This node before the rebuild stopped its etcd.
+     * The state of the local member before the rebuild stopped it.
      *
-     * @param aliveVoter whether its member was running and has a vote
-     * @param revision of its own data; empty if it has none
+     * @param aliveVoter whether the member was a running voter
+     * @param revision the revision of its data; empty if it has no data
      */
     public record LocalState(boolean aliveVoter, OptionalLong revision) {}
 
     /**
-     * The backend file that the new cluster is created from.
+     * The database file from which the new cluster is created.
      *
-     * @param description the file, and how far its data goes
-     * @param index its consistent index
-     * @param memberIds the members that it lists, in hexadecimal
-     * @param error why it cannot be used, in a sentence; empty if it can
+     * @param description the file and its revision, for messages
+     * @param index the consistent index
+     * @param memberIds the hexadecimal IDs of the members stored in the file
+     * @param error a sentence that explains why the file is unusable; empty if it is usable
      */
     public record DataSource(
             String description, long revision, long index, Set<String> memberIds, Optional<String> error) {
@@ -116,17 +120,17 @@ public final class RebuildGates {
             return new DataSource("no data", 0, 0, Set.of(), Optional.of(reason));
         }
 
-        /** Even an empty store has revision 1. */
         public boolean isReadable() {
+            // Even an empty store has revision 1.
             return revision > 0;
         }
     }
 
     /**
-     * How far the source is behind the cluster, in raft entries.
+     * The lag of the source behind the cluster, in raft entries.
      *
-     * @param sourceIndex the last entry that the source covers; empty if it belongs to another cluster
-     * @param clusterIndex the highest index known to be committed, from high-water marks, members and the WAL
+     * @param sourceIndex the last entry in the source; empty if the source belongs to another cluster
+     * @param clusterIndex the highest commit index found in the high-water marks, the members and the WAL
      */
     public record Lag(OptionalLong sourceIndex, long clusterIndex) {
 
@@ -135,17 +139,17 @@ public final class RebuildGates {
         }
     }
 
-    /** What the local WAL holds beyond the backend file, which is all that a restore reads. */
+    /** The writes in the local WAL that are missing from the database file. A restore reads only the database file. */
     public sealed interface WalState {
 
-        /** The source is a backup. */
+        /** The source is a backup, so the WAL is irrelevant. */
         record NotUsed() implements WalState {}
 
         /**
-         * The WAL has writes that the backend lacks.
+         * The number of writes that are only in the WAL.
          *
-         * @param committed the committed writes, which a start of etcd applies
-         * @param uncommitted the later writes, which no member can apply without a quorum
+         * @param committed the committed writes, which etcd applies when it starts
+         * @param uncommitted the later writes, which cannot be applied without a quorum
          */
         record Backlog(long committed, long uncommitted) implements WalState {}
 
@@ -153,180 +157,183 @@ public final class RebuildGates {
     }
 
     /**
-     * The name with which the operator confirms the rebuild.
+     * The cluster name with which the operator confirms the rebuild.
      *
-     * @param provided empty if the request names no cluster, which only a dry run may do
+     * @param provided the name in the request; may be empty only in a dry run
      */
     public record Confirmation(String expected, Optional<String> provided, boolean dryRun) {}
 
-    /** Nobody serves this cluster any more, or one that was rebuilt from it, and too few voters run for a quorum. */
+    /** Passes if neither this cluster nor a rebuilt successor is serving, and too few voters are running for a quorum. */
     private static GateResult noQuorum(RebuildContext context) {
         ClusterView cluster = context.observation().cluster();
+        String unit = context.manualCommands().unit();
         if (cluster.clusterMismatch().isPresent()) {
-            return fail(
-                    cluster.clusterMismatch().get().describe(),
-                    cluster.clusterMismatch()
-                            .get()
-                            .remedy(context.manualCommands().unit()));
+            ClusterMismatch mismatch = cluster.clusterMismatch().get();
+            return fail(mismatch.describe(), mismatch.remedy(unit));
         }
         if (context.otherClusters().isPresent()) {
             return fail(
-                    "This node's peers serve another cluster: "
+                    "The peers of this node serve another cluster: "
                             + context.otherClusters().get() + ".",
-                    "If it has nothing to do with this node, remove its host from ETCD_INITIAL_CLUSTER and restart"
-                            + " etcd-agent. If the cluster was rebuilt there, let this node join it: "
-                            + OtherClusters.joinCommand(context.manualCommands().unit()));
+                    "If that cluster is unrelated, remove its hosts from ETCD_INITIAL_CLUSTER and restart etcd-agent.",
+                    new NextStep("If it is the rebuilt cluster, join it", OtherClusters.joinCommand(unit)));
         }
         List<Peer> running = context.peers(peer -> peer.liveness() == Liveness.ALIVE);
-        String stopFirst = "first stop etcd on " + (running.isEmpty() ? "this host" : labels(running))
-                + ", then repeat this command. To stop it: systemctl stop "
-                + context.manualCommands().unit();
+        NextStep stopEtcd = new NextStep(
+                "To rebuild anyway, first stop etcd on "
+                        + (running.isEmpty() ? "this host" : join(running, Peer::label)),
+                "systemctl stop " + unit);
         List<Member> serving = cluster.servingVoters();
         if (!serving.isEmpty()) {
             return fail(
-                    "The cluster has a quorum: " + OtherMembers.labels(serving) + " can read through it.",
-                    "To replace only this member, use etcd-agentctl recover. To take the whole cluster back to a"
-                            + " backup, " + stopFirst);
+                    "The cluster has a quorum: linearizable reads succeed on " + labels(serving) + ".",
+                    new NextStep("To replace only this member", "etcd-agentctl recover"),
+                    stopEtcd);
         }
-        long alive =
+        long runningVoters =
                 running.stream().filter(Peer::voter).count() + (context.local().aliveVoter() ? 1 : 0);
-        if (alive >= context.quorum()) {
+        if (runningVoters >= context.quorum()) {
             return fail(
-                    alive + " voters are running, and " + context.quorum()
-                            + " are a quorum. They may be serving clients,"
-                            + " although this agent cannot read through them.",
-                    "Find out why reads fail (certificates, login, slow disk) with etcd-agentctl diagnose. To rebuild"
-                            + " anyway, " + stopFirst);
+                    runningVoters + " voters are running, and the quorum is " + context.quorum()
+                            + ". They may be serving clients although reads by this agent fail.",
+                    new NextStep(
+                            "To find out why reads fail (certificates, authentication, slow disk)",
+                            "etcd-agentctl diagnose"),
+                    stopEtcd);
         }
-        return pass("Running voters: " + alive + "; a quorum needs " + context.quorum() + ".");
+        return pass("Running voters: " + runningVoters + " (the quorum is " + context.quorum() + ").");
     }
 
     /**
-     * Only an operator can know what became of an unreachable host, or what a quorum of the others did without this node.
-     * That this node was running all the time proves nothing: it may have been cut off.
+     * Only an operator can know the state of an unreachable host, or what a quorum of the other members committed without
+     * this node. The local member's uptime proves nothing, because it may have been partitioned.
      */
     private static GateResult membersLost(RebuildContext context) {
         List<Peer> unreachable = context.peers(peer -> peer.voter() && peer.liveness() == Liveness.UNKNOWN);
         if (!unreachable.isEmpty()) {
-            return overridable(
+            return failWithOverride(
                     GateId.MEMBERS_LOST,
                     "Cannot determine whether these members are down or only unreachable from this host: "
-                            + labels(unreachable) + ". They may be serving clients, or have newer data.",
-                    "Bring them back if you can. If they are permanently lost and stay powered off");
+                            + join(unreachable, Peer::label) + ". They may be serving clients or have newer data.",
+                    "Restore them if possible. Override this gate only if they are permanently lost and will stay powered off.");
         }
-        List<Peer> silent =
+        List<Peer> unresponsive =
                 context.peers(peer -> peer.voter() && peer.commitIndex().isEmpty());
-        if (silent.size() >= context.quorum()) {
-            return overridable(
+        if (unresponsive.size() >= context.quorum()) {
+            return failWithOverride(
                     GateId.MEMBERS_LOST,
-                    "Cannot determine whether " + labels(silent) + " accepted writes that this node has not received.",
-                    "Start etcd on every host that still has its data. If their data is lost, or if you intend to go back to a backup");
+                    "Cannot determine whether " + join(unresponsive, Peer::label)
+                            + " accepted writes that this node has not received.",
+                    "Start etcd on every host that still has its data. Override this gate only if their data is lost or you intend to restore a backup.");
         }
         return pass("The state of every other voter is known.");
     }
 
     private static GateResult dataSource(DataSource source) {
-        return source.error()
-                .map(reason -> fail(
-                        reason,
-                        "To use a backup: etcd-agentctl backup list; etcd-agentctl rebuild --backup FILE. Or run"
-                                + " rebuild on another host"))
-                .orElseGet(() -> pass("The new cluster gets the data of " + source.description() + "."));
+        if (source.error().isPresent()) {
+            return fail(
+                    source.error().get(),
+                    "Run the rebuild on another host, or use a backup.",
+                    new NextStep("To list the backups", "etcd-agentctl backup list"),
+                    new NextStep("To rebuild from a backup", "etcd-agentctl rebuild --backup FILE"));
+        }
+        return pass("The new cluster is created from " + source.description() + ".");
     }
 
-    /** If no better copy is left, a slightly damaged one is worth more than none. */
+    /** This gate is soft because a partly corrupt copy may be the only one left. */
     private static GateResult intactData(Optional<String> corruption) {
-        return corruption
-                .map(description -> overridable(
-                        GateId.INTACT_DATA,
-                        "The data is damaged: " + description + ".",
-                        "Use another backup, or run rebuild on another host. If there is no better copy"))
-                .orElseGet(() -> pass("No damage is known. The member's own data is checked once etcd is down."));
+        if (corruption.isPresent()) {
+            return failWithOverride(
+                    GateId.INTACT_DATA,
+                    "The data is corrupt: " + corruption.get() + ".",
+                    "Use another backup, or run the rebuild on another host. Override this gate only if there is no better copy.");
+        }
+        return pass("No corruption was found. The member's data is checked after etcd has stopped.");
     }
 
     private static GateResult walApplied(RebuildContext context) {
         if (context.wal() instanceof WalState.Unreadable unreadable) {
-            return overridable(
+            return failWithOverride(
                     GateId.WAL_APPLIED,
-                    "Cannot determine whether the WAL has writes that the database lacks: " + unreadable.reason() + ".",
-                    "Run rebuild on another host. If there is no better copy");
+                    "Cannot determine whether the WAL has writes that are missing from the database: "
+                            + unreadable.reason() + ".",
+                    "Run the rebuild on another host. Override this gate only if there is no better copy.");
         }
         if (!(context.wal() instanceof WalState.Backlog backlog)) {
             return pass("The WAL is not used.");
         }
         if (backlog.committed() == 0) {
-            return pass("The database has every committed write of the WAL."
-                    + (backlog.uncommitted() == 0
-                            ? ""
-                            : " Later writes, not known to be committed, are dropped: " + backlog.uncommitted() + "."));
+            String evidence = "The database contains every committed write in the WAL.";
+            return pass(
+                    backlog.uncommitted() == 0
+                            ? evidence
+                            : evidence + " Later writes that are not marked as committed will be dropped: "
+                                    + backlog.uncommitted() + ".");
         }
-        String evidence = "Committed writes in the WAL that the database lacks: " + backlog.committed() + ".";
-        String start = "systemctl start --no-block " + context.manualCommands().unit();
-        // No override is suggested before the start that makes it unnecessary has been tried.
-        boolean stopped = !context.local().aliveVoter()
-                && context.observation()
-                        .unit()
-                        .filter(unit -> unit.activeState() == UnitState.ActiveState.INACTIVE)
-                        .isPresent();
+        String evidence =
+                "Committed writes in the WAL that are missing from the database: " + backlog.committed() + ".";
+        NextStep start = new NextStep(
+                "To apply them, start etcd before you retry",
+                "systemctl start --no-block " + context.manualCommands().unit());
+        UnitState unit = context.observation().unit().orElse(null);
+        boolean stopped =
+                !context.local().aliveVoter() && unit != null && unit.activeState() == UnitState.ActiveState.INACTIVE;
+        // Suggest the override only after a start has been attempted.
         return stopped
-                ? fail(evidence, "Start etcd once, so that it applies them, then repeat this command: " + start)
-                : overridable(
+                ? fail(evidence, start)
+                : failWithOverride(
                         GateId.WAL_APPLIED,
                         evidence,
-                        "etcd applies them when it starts (" + start + "); give it a moment. If it cannot start, or"
-                                + " if the number stays the same");
+                        "Override this gate only if etcd cannot start or the number does not decrease.",
+                        start);
     }
 
-    private static GateResult newestData(RebuildContext context) {
+    private static GateResult latestData(RebuildContext context) {
         if (!context.source().isReadable()) {
-            return pass("There is no data to compare; see data-source.");
+            return pass("There is no data to compare (see data-source).");
         }
         long revision = context.source().revision();
         Lag lag = context.lag();
         List<String> findings = new ArrayList<>();
         if (lag.entries() > 0) {
             findings.add("At least " + lag.entries() + " committed entries would be lost: the cluster reached index "
-                    + lag.clusterIndex() + ", and this data "
+                    + lag.clusterIndex() + ", but this data "
                     + (lag.sourceIndex().isPresent()
                             ? "ends at " + lag.sourceIndex().getAsLong()
-                            : "is from another cluster, or from before a rebuild"));
+                            : "is from another cluster or from before a rebuild"));
         }
-        context.peers(peer -> peer.isAliveButSilent() || peer.revision().orElse(0) > revision)
+        context.peers(peer -> peer.isAliveButUnresponsive() || peer.revision().orElse(0) > revision)
                 .forEach(peer -> findings.add(peer.describe()));
         if (context.local().revision().orElse(0) > revision) {
-            findings.add("This node's own data has revision "
+            findings.add("The local member's data has revision "
                     + context.local().revision().getAsLong());
         }
-        return findings.isEmpty()
-                ? pass("No newer data is known.")
-                : overridable(
-                        GateId.LATEST_DATA,
-                        String.join(". ", findings) + ". This data has revision " + revision + ".",
-                        "Compare what etcd-agentctl rebuild --dry-run shows on each host, and rebuild where the data"
-                                + " is newest. To accept the loss");
+        if (findings.isEmpty()) {
+            return pass("No newer data was found.");
+        }
+        return failWithOverride(
+                GateId.LATEST_DATA,
+                sentences(findings) + " This data has revision " + revision + ".",
+                "Rebuild on the host with the latest data, or override this gate to accept the loss.",
+                new NextStep("To compare, run on each host", "etcd-agentctl rebuild --dry-run"));
     }
 
     private static GateResult confirmed(Confirmation confirmation) {
         String expected = confirmation.expected();
-        if (confirmation.provided().filter(expected::equals).isPresent()) {
-            return pass("The request names this cluster, " + expected + ".");
+        String provided = confirmation.provided().orElse(null);
+        if (expected.equals(provided)) {
+            return pass("The rebuild of cluster " + expected + " is confirmed.");
         }
-        GateResult finding = confirmation.dryRun() && confirmation.provided().isEmpty()
-                ? pass("The name that confirms a rebuild of this cluster is " + expected + ".")
+        GateResult result = confirmation.dryRun() && provided == null
+                ? pass("A rebuild must be confirmed with the cluster name " + expected + ".")
                 : fail(
-                        "This cluster is " + expected + ", but the request names "
-                                + confirmation.provided().orElse("none") + ".",
+                        "This cluster is " + expected + ", but the request "
+                                + (provided == null ? "names no cluster" : "names " + provided) + ".",
                         "Make sure that you are on the right host, then repeat the command with --confirm " + expected);
-        return finding.retryWith(new RetryOption("--confirm", expected));
+        return result.withRetry(new RetryOption("--confirm", expected));
     }
 
-    /** @param advice ends with the condition under which an override is right */
-    private static GateResult overridable(GateId gate, String evidence, String advice) {
-        return fail(evidence, advice + ", repeat the command with --override " + gate.wireName())
-                .retryWith(RetryOption.override(gate));
-    }
-
-    private static String labels(List<Peer> peers) {
-        return peers.stream().map(Peer::label).collect(Collectors.joining(", "));
+    private static GateResult failWithOverride(GateId gate, String evidence, String remedy, NextStep... next) {
+        return fail(evidence, remedy, next).withRetry(RetryOption.override(gate));
     }
 }

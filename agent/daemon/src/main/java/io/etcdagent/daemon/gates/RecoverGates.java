@@ -1,20 +1,24 @@
 package io.etcdagent.daemon.gates;
 
-import static io.etcdagent.daemon.gates.Gate.fail;
 import static io.etcdagent.daemon.gates.Gate.hard;
-import static io.etcdagent.daemon.gates.Gate.pass;
 import static io.etcdagent.daemon.gates.Gate.soft;
-import static io.etcdagent.daemon.gates.OtherMembers.labels;
+import static io.etcdagent.daemon.gates.GateMessages.AWAIT_ELECTION;
+import static io.etcdagent.daemon.gates.GateMessages.CHECK_CONFIG;
+import static io.etcdagent.daemon.gates.GateMessages.CHECK_HEALTH;
+import static io.etcdagent.daemon.gates.GateMessages.DIAGNOSE;
+import static io.etcdagent.daemon.gates.GateMessages.labels;
+import static io.etcdagent.daemon.gates.GateResult.fail;
+import static io.etcdagent.daemon.gates.GateResult.pass;
 
 import io.etcdagent.daemon.cluster.ClusterView;
 import io.etcdagent.daemon.cluster.HealthObservation;
 import io.etcdagent.daemon.cluster.Liveness;
 import io.etcdagent.daemon.cluster.OtherClusters;
 import io.etcdagent.daemon.etcd.Member;
+import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.MemberList;
 import io.etcdagent.daemon.etcd.MemberStatus;
 import io.etcdagent.daemon.gates.ConfiguredMember.Membership;
-import io.etcdagent.daemon.gates.Gate.GateResult;
 import io.etcdagent.daemon.gates.StopGates.LockState;
 import io.etcdagent.daemon.gates.StopGates.RecordState;
 import io.etcdagent.daemon.unit.ManualCommands;
@@ -23,32 +27,30 @@ import io.etcdagent.protocol.FileSize;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.GateView.RetryOption;
+import io.etcdagent.protocol.NextStep;
 import java.util.List;
 import java.util.Optional;
 import java.util.Set;
 import java.util.function.Function;
 
-/** What must hold before this node's dead member may be removed and replaced. */
+/** The gates for removing and replacing the dead local member. */
 public final class RecoverGates {
 
-    private static final String SEE_STEPS = "For the commands that resolve this, in order: etcd-agentctl diagnose";
+    private static final NextStep SHOW_STEPS =
+            new NextStep("To list the steps that resolve this", "etcd-agentctl diagnose");
 
-    /** In the order in which operators read them. */
+    /** The gates in display order. */
     public static final List<Gate<RecoverContext>> GATES = List.of(
             hard(GateId.UNIT_KNOWN, context -> StopGates.unitKnown(context.observation(), context.manualCommands())),
-            hard(
-                    GateId.CLUSTER_REACHABLE,
-                    context -> clusterReachable(
-                            context.cluster(), context.manualCommands().unit())),
+            hard(GateId.CLUSTER_REACHABLE, RecoverGates::clusterReachable),
             hard(GateId.MEMBER_IDENTIFIED, context -> memberIdentified(context.configured(), context.cluster())),
-            hard(
-                    GateId.MEMBER_DEAD,
-                    context -> context.others(
-                            others -> memberDead(others, context.observation(), context.manualCommands()))),
-            hard(GateId.QUORUM_WITHOUT_ME, context -> context.others(RecoverGates::quorumWithoutMe)),
-            soft(GateId.NO_ALARM, context -> withRemedy(StopGates.noAlarm(context.cluster(), Set.of()), SEE_STEPS)),
-            hard(GateId.NO_LEARNER_JOINING, context -> context.others(RecoverGates::noLearnerJoining)),
-            hard(GateId.ONE_LEADER, context -> context.others(RecoverGates::oneLeader)),
+            hard(GateId.MEMBER_DEAD, context -> context.evaluateOthers(others -> memberDead(others, context))),
+            hard(GateId.QUORUM_WITHOUT_ME, context -> context.evaluateOthers(RecoverGates::quorumWithoutMe)),
+            soft(
+                    GateId.NO_ALARM,
+                    context -> StopGates.noAlarm(context.cluster(), Set.of()).withAdvice(SHOW_STEPS)),
+            hard(GateId.NO_LEARNER_JOINING, context -> context.evaluateOthers(RecoverGates::noLearnerJoining)),
+            hard(GateId.ONE_LEADER, context -> context.evaluateOthers(RecoverGates::oneLeader)),
             hard(GateId.NO_OTHER_DISRUPTION, context -> noOtherDisruption(context.record())),
             hard(GateId.LOCK_HELD, context -> StopGates.lockHeld(context.lock())),
             hard(GateId.JOIN_SETTINGS, context -> joinSettings(context.joinBlocker())),
@@ -56,19 +58,14 @@ public final class RecoverGates {
             hard(GateId.DISK_SPACE, context -> diskSpace(context.data())),
             soft(GateId.DATA_UNUSABLE, context -> dataUnusable(context.cause())));
 
-    private static final String BRING_BACK_OTHERS =
-            "Repair the other members first. On each of their hosts: etcd-agentctl diagnose";
-
     private RecoverGates() {}
 
     /**
-     * All facts that the gates before a recovery use.
+     * The input of the recover gates.
      *
-     * @param observation a fresh check of the unit and the members
-     * @param configured this node's member according to its settings; empty if they are not known
-     * @param joinBlocker why etcd, if started now, would ignore the settings that tell it how to join; empty if it
-     *     would follow them
-     * @param manualCommands the commands with which an operator controls the unit of this node
+     * @param observation a fresh observation of the unit and the members
+     * @param configured the local member according to etcd's settings; empty if they are unavailable
+     * @param joinBlocker the reason why etcd would ignore the join settings; empty if it would apply them
      */
     public record RecoverContext(
             HealthObservation observation,
@@ -84,35 +81,30 @@ public final class RecoverGates {
             return observation.cluster();
         }
 
-        /** Judges the other members. The gate is closed while they are not known. */
-        private GateResult others(Function<OtherMembers, GateResult> judge) {
-            return cluster()
-                    .members()
-                    .flatMap(list -> configured.flatMap(member -> split(list, member.findIn(list))))
-                    .map(judge)
-                    .orElseGet(() -> fail(
-                            "The other members are not known.",
-                            "Clear the gates cluster-reachable and member-identified first: etcd-agentctl health"));
-        }
-
-        private Optional<OtherMembers> split(MemberList list, Membership local) {
-            return local instanceof Membership.Ambiguous
-                    ? Optional.empty()
-                    : Optional.of(new OtherMembers(list, local.entry(), cluster()));
+        /** Evaluates a gate on the other members, and fails if they cannot be determined. */
+        private GateResult evaluateOthers(Function<OtherMembers, GateResult> evaluator) {
+            MemberList list = cluster().members().orElse(null);
+            if (list != null && configured.isPresent()) {
+                Membership membership = configured.get().findIn(list);
+                if (!(membership instanceof Membership.Ambiguous)) {
+                    return evaluator.apply(new OtherMembers(list, membership.entry(), cluster()));
+                }
+            }
+            return fail("Cannot determine the other members.", CHECK_HEALTH).withCause(GateId.MEMBER_IDENTIFIED);
         }
     }
 
-    /** Whether the data of this node's member can be moved aside, and whether there is room for its replacement. */
+    /** Whether the local data can be moved aside, and how much space is available for its replacement. */
     public sealed interface DataState {
 
         /**
          * The data can be moved.
          *
-         * @param description what would be moved, and where
-         * @param free the free bytes where the new data will be
-         * @param required the bytes that the new data needs at least, including room to work in
-         * @param snapshotFree the free bytes where the snapshot is kept
-         * @param snapshotRequired the bytes that the snapshot needs
+         * @param description the source and destination of the move
+         * @param free the free bytes on the file system of the data directory
+         * @param required the minimum bytes for the new data, including headroom
+         * @param snapshotFree the free bytes on the file system of the snapshot
+         * @param snapshotRequired the bytes required for the snapshot
          */
         record Movable(String description, long free, long required, long snapshotFree, long snapshotRequired)
                 implements DataState {}
@@ -120,243 +112,229 @@ public final class RecoverGates {
         record Immovable(String reason, String remedy) implements DataState {}
     }
 
-    /** Why this node's member is dead, according to the diagnosis. */
+    /** The diagnosed reason why the local member is dead. */
     public sealed interface FailureCause {
 
-        /** The member's data cannot be used any more, and a new member repairs that. */
+        /** The member's data is unusable, and replacing the member fixes the problem. */
         record RepairedByRecovery(String id, String description) implements FailureCause {}
 
-        /** Something else is wrong, and a new member would have the same problem. */
+        /** A new member would have the same problem. */
         record NotRepairedByRecovery(String id, String description, String remedy) implements FailureCause {}
 
-        /** A new member may repair it, but the operator has to decide. */
+        /** Replacing the member may fix the problem, but the operator must decide. */
         record OperatorDecision(String id, String description, String remedy) implements FailureCause {}
 
         /** The diagnosis found no known cause. */
         record Unknown(String description) implements FailureCause {}
     }
 
-    /** The result of member-dead on a node that is to join a rebuilt cluster while its etcd is running. */
+    /** Returns the failed member-dead gate for a node that still runs etcd but is about to join a rebuilt cluster. */
     public static GateView failStillInOldCluster(String unit) {
-        return fail(
-                        "This node's etcd is still running, with the data of the old cluster.",
-                        "Stop it, and join the rebuilt cluster: " + OtherClusters.joinCommand(unit))
-                .toView(GateId.MEMBER_DEAD, true, Set.of());
+        return GateView.fail(
+                GateId.MEMBER_DEAD,
+                "The local etcd is still running with the data of the old cluster.",
+                new NextStep("To stop it and join the rebuilt cluster", OtherClusters.joinCommand(unit)));
     }
 
-    /** The member list can be trusted. This node's member need not be alive or on the list. */
-    private static GateResult clusterReachable(ClusterView cluster, String unit) {
+    /** Passes if the member list can be trusted. The local member need not be alive or listed. */
+    private static GateResult clusterReachable(RecoverContext context) {
+        ClusterView cluster = context.cluster();
         if (cluster.members().isPresent()
                 && cluster.isListStale()
                 && cluster.clusterMismatch().isEmpty()) {
-            // The members may have a quorum, and only reject this agent.
+            // The members may have a quorum and only reject this agent.
             return fail(
-                    "No voter confirms a quorum; the last one did "
-                            + cluster.listAge().toSeconds() + " s ago.",
-                    "Without a quorum no member can be removed or added. To see whether to wait or to rebuild:"
-                            + " etcd-agentctl diagnose");
+                    "A quorum was last confirmed " + cluster.listAge().toSeconds()
+                            + " s ago. Without a quorum, no member can be removed or added.",
+                    new NextStep("To decide whether to wait or to rebuild", "etcd-agentctl diagnose"));
         }
-        return StopGates.untrustedList(cluster, unit, SEE_STEPS)
-                .map(untrusted -> withRemedy(untrusted, SEE_STEPS))
+        return StopGates.checkMemberList(cluster, context.manualCommands().unit())
+                .map(failure -> failure.withAdvice(SHOW_STEPS))
                 .orElseGet(() -> pass("Cluster "
                         + cluster.members().orElseThrow().clusterId().hex() + " has a quorum without this member."));
     }
 
-    /** Replaces the remedy of a stop gate, which assumes that this node's member is alive. */
-    private static GateResult withRemedy(GateResult finding, String remedy) {
-        return finding.remedy() == null ? finding : fail(finding.evidence(), remedy);
-    }
-
     private static GateResult noOtherDisruption(RecordState record) {
-        GateResult finding = StopGates.noOtherDisruption(record);
+        GateResult result = StopGates.noOtherDisruption(record);
         return record instanceof RecordState.OwnedByOther
-                ? withRemedy(
-                        finding,
-                        "Bring that member back first. On its host: etcd-agentctl diagnose. If that host is gone: etcd-agentctl unlock")
-                : finding;
+                ? result.withAdvice(
+                        new NextStep("Repair that member first. On its host, run", "etcd-agentctl diagnose"),
+                        new NextStep("If that host is permanently lost", "etcd-agentctl unlock"))
+                : result;
     }
 
-    /** It is clear which entry of the member list is this node's, or that the entry was removed. */
+    /** Passes if this node has exactly one entry in the member list, or if its entry was removed. */
     private static GateResult memberIdentified(Optional<ConfiguredMember> configured, ClusterView cluster) {
-        if (configured
-                .map(ConfiguredMember::peerUrls)
-                .filter(urls -> !urls.isEmpty())
-                .isEmpty()) {
-            return fail(
-                    "This agent could not find out the name and the peer URLs of this node's etcd.",
-                    "See what it found: etcd-agent --check-config");
+        if (configured.isEmpty() || configured.get().peerUrls().isEmpty()) {
+            return fail("Cannot determine the name and peer URLs of the local etcd.", CHECK_CONFIG);
         }
         ConfiguredMember local = configured.get();
         if (cluster.members().isEmpty()) {
-            return fail(
-                    "There is no member list to find " + local.name() + " in.",
-                    "Clear the gate cluster-reachable first: etcd-agentctl health");
+            return fail("Cannot look up " + local.name() + ": no member list is available.", CHECK_HEALTH)
+                    .withCause(GateId.CLUSTER_REACHABLE);
         }
-        Membership listing = local.findIn(cluster.members().get());
-        if (listing instanceof Membership.Removed removed) {
-            return pass("This node's member " + removed.id().hex()
-                    + " has already been removed from the cluster; a new one would be added.");
+        Membership membership = local.findIn(cluster.members().get());
+        if (membership instanceof Membership.Removed removed) {
+            return pass("The local member " + removed.id().hex()
+                    + " has already been removed. A new member would be added.");
         }
-        if (listing instanceof Membership.Ambiguous unclear) {
-            return fail("It is unclear which member belongs to this node: " + unclear.reason() + ".", unclear.remedy());
+        if (membership instanceof Membership.Ambiguous ambiguous) {
+            return fail("Cannot identify the local member. " + ambiguous.reason(), ambiguous.nextStep());
         }
-        Member entry = ((Membership.Listed) listing).member();
-        return pass(
-                entry.isStarted()
-                        ? "This node's member is " + entry.label() + "; it would be replaced."
-                        : "This node is on the list as " + entry.id().hex()
-                                + (entry.learner() ? ", a learner that" : ", which")
-                                + " never joined: it is left from an earlier attempt, and would be used or replaced.");
+        Member entry = membership.entry().orElseThrow();
+        if (entry.isStarted()) {
+            return pass("The local member " + entry.label() + " would be replaced.");
+        }
+        return pass("This node is listed as the unstarted " + (entry.learner() ? "learner " : "voter ")
+                + entry.id().hex() + " from a previous attempt. That entry would be reused or replaced.");
     }
 
-    /**
-     * Nothing answers at this member's endpoint, and its unit is not simply running. A live member is never replaced.
-     */
-    private static GateResult memberDead(OtherMembers others, HealthObservation observation, ManualCommands commands) {
-        String label = others.local().map(Member::label).orElse("this node's member");
-        String stopFirst =
-                "A running member is not replaced; see: etcd-agentctl diagnose. To replace it anyway, stop it first: "
-                        + commands.stop();
-        Optional<MemberStatus> answer = others.local().flatMap(others::status);
-        if (answer.isPresent()) {
+    /** Passes if the member does not respond and its unit is down or crash-looping. A live member is never replaced. */
+    private static GateResult memberDead(OtherMembers others, RecoverContext context) {
+        HealthObservation observation = context.observation();
+        String label = others.local().map(Member::label).orElse("The local member");
+        NextStep stop = new NextStep(
+                "To replace the member anyway, stop it first",
+                context.manualCommands().stop());
+        Optional<MemberStatus> status = others.local().flatMap(others::status);
+        if (status.isPresent()) {
             return fail(
-                    label + " is alive: it answers, and has applied "
-                            + answer.get().raftAppliedIndex() + " entries of the raft log.",
-                    stopFirst);
+                    label + " is alive and responds with applied index "
+                            + status.get().raftAppliedIndex() + ".",
+                    DIAGNOSE,
+                    stop);
         }
         if (observation.unit().isEmpty()) {
-            return fail(StopGates.unitUnread(observation), "Clear the gate unit-known first");
+            return StopGates.unitKnown(observation, context.manualCommands()).withCause(GateId.UNIT_KNOWN);
         }
         UnitState unit = observation.unit().get();
         boolean starting = unit.activeState() == UnitState.ActiveState.ACTIVATING && !unit.isAutoRestarting();
         boolean running = unit.isActive() || starting;
-        Optional<Liveness> liveness = others.local().map(observation.cluster()::liveness);
-        if (liveness.equals(Optional.of(Liveness.ALIVE))) {
-            return fail(
-                    label + " does not serve this agent, but a process listens at its address.",
-                    running ? stopFirst : "Its unit is down, so find that process and stop it: ss -ltnp");
+        Liveness liveness = others.local().map(context.cluster()::liveness).orElse(null);
+        if (liveness == Liveness.ALIVE) {
+            String evidence = label + " does not respond to this agent, but a process is listening on its address.";
+            return running
+                    ? fail(evidence, DIAGNOSE, stop)
+                    : fail(
+                            evidence,
+                            "The unit is down, so stop that process.",
+                            new NextStep("To find the process", "ss -ltnp"));
         }
-        boolean keepsExiting = unit.restarts() > 0 && !liveness.equals(Optional.of(Liveness.UNKNOWN));
-        return running && !keepsExiting
+        boolean crashLooping = unit.restarts() > 0 && liveness != Liveness.UNKNOWN;
+        return running && !crashLooping
                 ? fail(
-                        label + " does not answer, but its etcd is running or starting (" + unit.describe()
-                                + "). It may only need time, or its peers.",
-                        stopFirst)
-                : pass(label + " is dead: it does not answer, and its unit is " + unit.describe() + ".");
+                        label + " does not respond, but its unit is " + unit.describe()
+                                + ". The member may still be starting or waiting for its peers.",
+                        DIAGNOSE,
+                        stop)
+                : pass(label + " is dead: it does not respond, and its unit is " + unit.describe() + ".");
     }
 
     /**
-     * The healthy other voters are a quorum. They then remain one at every step, however many others are down: the
-     * removal does not raise the quorum, a learner does not count, and the promotion adds a healthy voter. One voter
-     * alone is a quorum if this node has no vote.
+     * Passes if the other healthy voters form a quorum. They then keep it throughout the recovery, however many others are
+     * down: the removal does not increase the quorum size, a learner does not count, and the promotion adds a healthy
+     * voter. A single voter is a quorum if the local node has no vote.
      */
     private static GateResult quorumWithoutMe(OtherMembers others) {
         List<Member> voters = others.voters();
         if (others.hasQuorum()) {
             return pass(
                     voters.size() > 1
-                            ? others.quorumCount() + "."
+                            ? others.describeQuorum()
                             : "The cluster has one voter, " + labels(voters)
-                                    + ", as after a rebuild. With this node it has two, and needs both until a third"
-                                    + " one joins.");
+                                    + ", as after a rebuild. Once this node has joined, both voters are required until a third one joins.");
         }
         if (voters.isEmpty()) {
             return fail(
-                    "This member is the whole cluster: there is no other copy of the data to recover it from.",
-                    "This is for you to decide. To restore a backup, which loses every later write: etcd-agentctl"
-                            + " rebuild --backup FILE");
+                    "This member is the only voter, so there is no other copy of the data to recover from.",
+                    new NextStep(
+                            "To restore a backup and lose all later writes", "etcd-agentctl rebuild --backup FILE"));
         }
-        return voters.size() < others.list().quorum()
-                ? fail(
-                        "The cluster has two voters, and the other one, " + labels(voters)
-                                + ", has no quorum by itself: it can neither remove this member nor add a new one.",
-                        "This is for you to decide. Start this member with its own data, if a good copy exists; or,"
-                                + " on the host of the other one: etcd-agentctl rebuild. A cluster of three can spare"
-                                + " one member")
-                : fail(
-                        others.quorumCount() + ": " + String.join("; ", others.unhealthyVoters()) + ".",
-                        BRING_BACK_OTHERS);
+        if (voters.size() < others.list().quorum()) {
+            return fail(
+                    "The cluster has two voters. " + labels(voters)
+                            + " has no quorum by itself, so it cannot remove or add a member.",
+                    "Start this member with its own data if an intact copy exists.",
+                    new NextStep("Otherwise, on the other member's host", "etcd-agentctl rebuild"));
+        }
+        return fail(others.describeQuorum() + " " + others.describeUnhealthyVoters(), others.diagnoseUnhealthyVoters());
     }
 
-    /** No other member is joining: etcd allows one learner at a time, and this node's new member will be one. */
+    /** etcd allows one learner at a time, and the new local member joins as a learner. */
     private static GateResult noLearnerJoining(OtherMembers others) {
-        return withRemedy(
-                StopGates.nobodyJoining(others.all().stream()
-                        .filter(member -> member.learner() || !member.isStarted())
-                        .toList()),
-                SEE_STEPS);
+        List<Member> joining = others.all().stream()
+                .filter(member -> member.learner() || !member.isStarted())
+                .toList();
+        return StopGates.noMemberJoining(joining).withAdvice(SHOW_STEPS);
     }
 
-    /** The others agree on a leader among themselves, so no election is under way. */
+    /** Passes if the other members agree on a leader other than the local member. */
     private static GateResult oneLeader(OtherMembers others) {
-        boolean ownLeads = others.local()
-                .filter(local -> Set.copyOf(others.leaders().values()).equals(Set.of(local.id())))
-                .isPresent();
-        return ownLeads
-                ? fail(
-                        "The other members name this member as their leader: it is alive, or was a moment ago.",
-                        "If it is dead, they elect another within seconds; check again: " + StopGates.LOOK_AT_STATUS)
-                : StopGates.agreedLeader(others);
+        Set<MemberId> leaders = Set.copyOf(others.leaders().values());
+        boolean localIsLeader = others.local().isPresent()
+                && leaders.equals(Set.of(others.local().get().id()));
+        return localIsLeader
+                ? fail("The other members still report this member as their leader.", AWAIT_ELECTION)
+                : StopGates.agreedLeader(others, GateId.QUORUM_WITHOUT_ME);
     }
 
-    /** If etcd is started now, it follows the settings for joining: the state {@code existing}, and the members. */
-    private static GateResult joinSettings(Optional<String> obstacle) {
-        return obstacle.map(reason -> fail(
-                        "This node's etcd cannot be told how to join: " + reason + ".",
-                        "Let the unit take ETCD_INITIAL_CLUSTER, ETCD_INITIAL_CLUSTER_STATE, ETCD_NAME and"
-                                + " ETCD_INITIAL_ADVERTISE_PEER_URLS from the environment; see: etcd-agent"
-                                + " --check-config. Or recover the member by hand: man etcd-agentctl, RECOVER BY HAND"))
-                .orElseGet(() -> pass("This node's etcd reads from its environment how to join."));
+    /** Passes if etcd would apply the join settings: the cluster state {@code existing} and the member list. */
+    private static GateResult joinSettings(Optional<String> blocker) {
+        if (blocker.isPresent()) {
+            // The reason may end with a command, so no period is added.
+            return fail(
+                    "Cannot configure etcd to join the cluster: " + blocker.get(),
+                    "The unit must read ETCD_INITIAL_CLUSTER, ETCD_INITIAL_CLUSTER_STATE, ETCD_NAME and"
+                            + " ETCD_INITIAL_ADVERTISE_PEER_URLS from the environment. To recover the member manually, see etcd-agentctl(1).",
+                    CHECK_CONFIG);
+        }
+        return pass("etcd reads its join settings from the environment.");
     }
 
-    /** The data can be moved aside. None of it is ever deleted. */
+    /** Passes if the data can be moved aside. The agent never deletes data. */
     private static GateResult dataDirectory(DataState data) {
         return data instanceof DataState.Immovable immovable
                 ? fail("The data cannot be moved aside: " + immovable.reason() + ".", immovable.remedy())
                 : pass("To be moved aside: " + ((DataState.Movable) data).description() + ".");
     }
 
-    /** There is room for the new data next to the old data, which is kept, and for the snapshot. */
+    /** Passes if there is room for the snapshot, and for the new data in addition to the old data. */
     private static GateResult diskSpace(DataState data) {
-        if (!(data instanceof DataState.Movable room)) {
-            return fail(
-                    "The data directory is not known, so neither is its free space.",
-                    "Clear the gate data-directory first");
+        NextStep checkSpace = new NextStep("To check the free space", "df -h");
+        if (!(data instanceof DataState.Movable space)) {
+            return fail("Cannot determine the free space of the data directory.", checkSpace)
+                    .withCause(GateId.DATA_DIRECTORY);
         }
-        String description =
-                "The new data needs " + FileSize.format(room.required()) + " next to the old, which is kept, and "
-                        + FileSize.format(room.free()) + " is free; the snapshot needs "
-                        + FileSize.format(room.snapshotRequired())
-                        + " of " + FileSize.format(room.snapshotFree()) + ".";
-        return room.free() >= room.required() && room.snapshotFree() >= room.snapshotRequired()
-                ? pass(description)
+        String evidence = "The new data needs " + FileSize.format(space.required()) + " in addition to the old data ("
+                + FileSize.format(space.free()) + " free). The snapshot needs "
+                + FileSize.format(space.snapshotRequired())
+                + " (" + FileSize.format(space.snapshotFree()) + " free).";
+        return space.free() >= space.required() && space.snapshotFree() >= space.snapshotRequired()
+                ? pass(evidence)
                 : fail(
-                        description,
-                        "Free some space on this node: df -h. Earlier recoveries kept old data in the data"
-                                + " directory (*.removed-*), and snapshots in the agent's state directory");
+                        evidence,
+                        "Free disk space on this node. Previous recoveries leave old data in the data directory (*.removed-*) and snapshots in the agent's state directory.",
+                        checkSpace);
     }
 
-    /**
-     * The data cannot be used any more, and a new member repairs that. This gate is soft, because an operator may know
-     * better than the catalogue.
-     */
+    /** Passes if the diagnosis recommends a recovery. This gate is soft because the diagnosis can be incomplete. */
     private static GateResult dataUnusable(FailureCause cause) {
-        if (cause instanceof FailureCause.RepairedByRecovery repaired) {
-            return pass("Diagnosis " + repaired.id() + ": " + repaired.description());
+        if (cause instanceof FailureCause.RepairedByRecovery repairable) {
+            return pass("Diagnosis " + repairable.id() + ": " + repairable.description());
         }
-        if (cause instanceof FailureCause.OperatorDecision undecided) {
-            return fail("Diagnosis " + undecided.id() + ": " + undecided.description(), undecided.remedy());
+        if (cause instanceof FailureCause.OperatorDecision decision) {
+            return fail("Diagnosis " + decision.id() + ": " + decision.description(), decision.remedy());
         }
-        if (cause instanceof FailureCause.NotRepairedByRecovery other) {
+        if (cause instanceof FailureCause.NotRepairedByRecovery unrelated) {
             return fail(
-                    "Diagnosis " + other.id() + ": " + other.description()
+                    "Diagnosis " + unrelated.id() + ": " + unrelated.description()
                             + " Replacing the member would not fix that.",
-                    other.remedy());
+                    unrelated.remedy());
         }
         return fail(
-                        "It is not known why this member is down: " + ((FailureCause.Unknown) cause).description(),
-                        "See: etcd-agentctl diagnose. If you know that its data is lost, repeat the command with"
-                                + " --override data-unusable")
-                .retryWith(RetryOption.override(GateId.DATA_UNUSABLE));
+                        "Cannot determine why this member is down. " + ((FailureCause.Unknown) cause).description(),
+                        "Use --override data-unusable only if you know that its data is lost.",
+                        DIAGNOSE)
+                .withRetry(RetryOption.override(GateId.DATA_UNUSABLE));
     }
 }

@@ -1,20 +1,25 @@
 package io.etcdagent.daemon.gates;
 
-import static io.etcdagent.daemon.gates.Gate.fail;
-import static io.etcdagent.daemon.gates.Gate.pass;
+import static io.etcdagent.daemon.gates.GateMessages.AWAIT_CATCH_UP;
+import static io.etcdagent.daemon.gates.GateMessages.AWAIT_ELECTION;
+import static io.etcdagent.daemon.gates.GateMessages.CHECK_HEALTH;
+import static io.etcdagent.daemon.gates.GateMessages.DIAGNOSE;
+import static io.etcdagent.daemon.gates.GateResult.fail;
+import static io.etcdagent.daemon.gates.GateResult.pass;
 
 import io.etcdagent.daemon.cluster.ClusterView;
+import io.etcdagent.daemon.cluster.ClusterView.ClusterMismatch;
 import io.etcdagent.daemon.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.cluster.HealthObservation;
 import io.etcdagent.daemon.etcd.ClusterId;
 import io.etcdagent.daemon.etcd.Member;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.etcd.MemberStatus;
-import io.etcdagent.daemon.gates.Gate.GateResult;
 import io.etcdagent.daemon.unit.ManualCommands;
 import io.etcdagent.daemon.unit.UnitState;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.NextStep;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -22,65 +27,61 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.function.LongSupplier;
 import java.util.stream.Collectors;
+import org.jspecify.annotations.Nullable;
 
 /**
- * What must hold before a member counts as back. These gates are checked repeatedly after its start. They remember two
- * things between checks: the leader's commit index when it was first read after the start, which the member must reach,
- * and since when all other gates have been open. Not thread-safe.
+ * The gates that verify a member after its start. They are polled and keep state between checks: the first commit index
+ * that the leader reported after the start, and the time since which all other gates have passed. Not thread-safe.
  */
 public final class StartGates {
 
     /**
-     * What the cluster was like before the stop.
+     * The state of the cluster before the stop, which the started member is verified against.
      *
-     * @param members empty if they are not known, or if the operation changes them
-     * @param commitIndex 0 if it is not known
-     * @param allowLearner whether the member may come back as a learner; a replacement must end as a voter
+     * @param members empty if the members are unknown or the operation changes them
+     * @param commitIndex 0 if unknown
+     * @param allowLearner whether the member may be a learner; a replacement must end as a voter
      */
     public record StartExpectation(Set<MemberId> members, long commitIndex, boolean allowLearner) {
 
-        /** For a member that is new. */
         public static final StartExpectation NEW_VOTER = new StartExpectation(Set.of(), 0, false);
     }
 
     private static final Set<GateId> OVERRIDABLE = Set.of(GateId.NO_ALARM, GateId.SETTLED);
 
-    private final ClusterId cluster;
-    private final MemberId member;
-    private final Optional<String> stoppedRun;
+    private final ClusterId clusterId;
+    private final MemberId memberId;
+    private final Optional<String> stoppedInvocationId;
     private final StartExpectation expectation;
-    private final Duration settle;
+    private final Duration settleTime;
     private final Set<GateId> overrides;
     private final ManualCommands manualCommands;
     private final LongSupplier nanoClock;
 
-    private Optional<Long> leaderCommit = Optional.empty();
-    private Optional<Long> wellSince = Optional.empty();
+    private @Nullable Long leaderCommitIndex;
+    private @Nullable Long passingSinceNanos;
 
     /**
-     * Checks nothing yet.
+     * Creates the gates for one start.
      *
-     * @param cluster the cluster of the member that is to come back
-     * @param stoppedRun the invocation of etcd that was stopped, which must not be the current one; empty if none was
-     *     stopped or it is unknown, and then the gate {@code restarted} is left out
-     * @param settle how long all other gates must stay open
-     * @param overrides the soft gates that count as open
-     * @param manualCommands the commands with which an operator controls the unit of this node
+     * @param stoppedInvocationId the invocation that was stopped; if empty, the {@code restarted} gate is omitted
+     * @param settleTime how long all other gates must pass without interruption
+     * @param overrides the soft gates that count as passed
      */
     public StartGates(
-            ClusterId cluster,
-            MemberId member,
-            Optional<String> stoppedRun,
+            ClusterId clusterId,
+            MemberId memberId,
+            Optional<String> stoppedInvocationId,
             StartExpectation expectation,
-            Duration settle,
+            Duration settleTime,
             Set<GateId> overrides,
             ManualCommands manualCommands,
             LongSupplier nanoClock) {
-        this.cluster = cluster;
-        this.member = member;
-        this.stoppedRun = stoppedRun;
+        this.clusterId = clusterId;
+        this.memberId = memberId;
+        this.stoppedInvocationId = stoppedInvocationId;
         this.expectation = expectation;
-        this.settle = settle;
+        this.settleTime = settleTime;
         this.overrides = overrides;
         this.manualCommands = manualCommands;
         this.nanoClock = nanoClock;
@@ -90,37 +91,35 @@ public final class StartGates {
         return OVERRIDABLE;
     }
 
-    /**
-     * Checks every gate, always in the same order. Open gates are included.
-     *
-     * @param context a fresh check of the unit and the members
-     */
-    public List<GateView> check(HealthObservation context) {
-        if (leaderCommit.isEmpty() && context.unit().filter(UnitState::isActive).isPresent()) {
-            leaderCommit = context.cluster().leaderCommitIndex();
+    /** Evaluates every gate in order on a fresh observation. */
+    public List<GateView> check(HealthObservation observation) {
+        ClusterView cluster = observation.cluster();
+        boolean active = observation.unit().map(UnitState::isActive).orElse(false);
+        if (leaderCommitIndex == null && active) {
+            leaderCommitIndex = cluster.leaderCommitIndex().orElse(null);
         }
         List<GateView> results = new ArrayList<>();
-        results.add(result(GateId.UNIT_ACTIVE, unitActive(context)));
-        stoppedRun.ifPresent(stopped -> results.add(result(GateId.RESTARTED, restarted(stopped, context))));
-        results.add(result(GateId.SAME_MEMBER, sameMember(context.cluster())));
-        results.add(result(GateId.LOCAL_LINEARIZABLE_READ, linearizableRead(context.cluster())));
-        results.add(result(GateId.APPLIED_CAUGHT_UP, appliedCaughtUp(context.cluster())));
+        results.add(toView(GateId.UNIT_ACTIVE, unitActive(observation)));
+        stoppedInvocationId.ifPresent(id -> results.add(toView(GateId.RESTARTED, restarted(id, observation))));
+        results.add(toView(GateId.SAME_MEMBER, sameMember(cluster)));
+        results.add(toView(GateId.LOCAL_LINEARIZABLE_READ, linearizableRead(cluster)));
+        results.add(toView(GateId.APPLIED_CAUGHT_UP, appliedCaughtUp(cluster)));
         if (!expectation.members().isEmpty()) {
-            results.add(result(GateId.SAME_MEMBERS, sameMembers(context.cluster())));
+            results.add(toView(GateId.SAME_MEMBERS, sameMembers(cluster)));
         }
         if (expectation.commitIndex() > 0) {
-            results.add(result(GateId.DATA_NOT_BEHIND, dataNotBehind(context.cluster())));
+            results.add(toView(GateId.DATA_NOT_BEHIND, dataNotBehind(cluster)));
         }
-        // NOSPACE concerns the whole cluster, and says nothing about this member. Waiting for its end would take
-        // forever, because the alarm can only be cleared once no member is down on purpose.
-        results.add(result(GateId.NO_ALARM, StopGates.noAlarm(context.cluster(), Set.of("NOSPACE"))));
-        results.add(result(GateId.SETTLED, settled(results.stream().allMatch(GateView::passed))));
-        return results;
+        // NOSPACE is cluster-wide and says nothing about this member. Waiting for it would deadlock, because the alarm
+        // cannot be cleared while a member is down for maintenance.
+        results.add(toView(GateId.NO_ALARM, StopGates.noAlarm(cluster, Set.of("NOSPACE"))));
+        results.add(toView(GateId.SETTLED, settled(Gate.failed(results))));
+        return Gate.confirmCauses(results);
     }
 
     /**
-     * Whether the member is up and has caught up, but the cluster is not the one that it left. Waiting does not change
-     * that.
+     * Returns whether the member is up and has caught up, but its membership or data differs from before the stop. Waiting
+     * does not resolve such a failure.
      */
     public static boolean isMismatch(List<GateView> failed) {
         List<GateView> relevant =
@@ -129,169 +128,189 @@ public final class StartGates {
                 && relevant.stream().allMatch(gate -> gate.is(GateId.SAME_MEMBERS) || gate.is(GateId.DATA_NOT_BEHIND));
     }
 
-    /** A member that was started with force-new-cluster has the same IDs as before, and is alone. */
+    private GateView toView(GateId gate, GateResult result) {
+        return result.toView(gate, !OVERRIDABLE.contains(gate), overrides);
+    }
+
+    /** With {@code Type=notify}, an active unit means that etcd has joined its peers. */
+    private GateResult unitActive(HealthObservation observation) {
+        if (observation.unit().isEmpty()) {
+            return fail(StopGates.describeUnitError(observation), showUnitStatus(), showLog());
+        }
+        UnitState unit = observation.unit().get();
+        String restarts =
+                unit.describeRestarts().map(description -> "; " + description).orElse("") + ".";
+        String state = "The etcd unit is " + unit.describe();
+        return unit.isActive()
+                ? pass(state + restarts)
+                : fail(
+                        state + ", result " + unit.result() + ", exit status " + unit.exitStatus() + restarts,
+                        showUnitStatus(),
+                        showLog());
+    }
+
+    /** A new invocation ID proves that etcd was restarted. */
+    private GateResult restarted(String stoppedId, HealthObservation observation) {
+        String currentId = observation.unit().flatMap(UnitState::invocationId).orElse(null);
+        if (currentId == null) {
+            return fail("Cannot determine the invocation ID of etcd.", showUnitStatus(), showLog())
+                    .withCause(GateId.UNIT_ACTIVE);
+        }
+        return currentId.equals(stoppedId)
+                ? fail(
+                        "etcd still has invocation ID " + stoppedId + ", so it was not restarted.",
+                        showUnitStatus(),
+                        showLog())
+                : pass("The invocation ID changed from " + stoppedId + " to " + currentId + ".");
+    }
+
+    /** Detects an etcd that started with an empty data directory or with the data of another member. */
+    private GateResult sameMember(ClusterView cluster) {
+        if (cluster.clusterMismatch().isPresent()) {
+            ClusterMismatch mismatch = cluster.clusterMismatch().get();
+            return failWrongMember(describe(mismatch.member(), mismatch.actualCluster()));
+        }
+        MemberId localId = cluster.localId().orElse(null);
+        if (localId != null && !localId.equals(memberId)) {
+            return failWrongMember("member " + localId.hex());
+        }
+        MemberStatus status = cluster.status(memberId).orElse(null);
+        if (localId == null || status == null) {
+            return failUnreachable(cluster).withCause(GateId.UNIT_ACTIVE);
+        }
+        String actual = describe(status.memberId(), status.clusterId());
+        return status.memberId().equals(memberId) && status.clusterId().equals(clusterId)
+                ? pass("etcd is still " + actual + ".")
+                : failWrongMember(actual);
+    }
+
+    private GateResult failWrongMember(String actual) {
+        return fail(
+                "Expected " + describe(memberId, clusterId) + ", found " + actual + ".",
+                new NextStep("To check the data directory and the initial cluster", manualCommands.settings()),
+                new NextStep("To compare with the member list", "etcdctl member list -w table"));
+    }
+
+    private static String describe(MemberId member, ClusterId cluster) {
+        return "member " + member.hex() + " of cluster " + cluster.hex();
+    }
+
+    /**
+     * A linearizable read proves that the member is connected to a quorum. A learner cannot serve such reads and is verified
+     * by its applied index instead.
+     */
+    private GateResult linearizableRead(ClusterView cluster) {
+        Optional<MemberStatus> status = cluster.status(memberId);
+        if (status.isEmpty()) {
+            return failUnreachable(cluster).withCause(GateId.SAME_MEMBER);
+        }
+        MemberObservation local = cluster.observation(memberId).orElseThrow();
+        String label = local.member().label();
+        if (local.readFailure().isPresent()) {
+            return fail(
+                    "A linearizable read on " + label + " failed: "
+                            + local.readFailure().get() + ".",
+                    CHECK_HEALTH,
+                    showLog());
+        }
+        if (local.member().learner() || status.get().learner()) {
+            return expectation.allowLearner() && !status.get().leader().isNone()
+                    ? pass(label + " is a learner and follows the leader.")
+                    : fail(label + " is a learner and cannot serve linearizable reads.", CHECK_HEALTH, showLog());
+        }
+        return local.isHealthy()
+                ? pass("A linearizable read on " + label + " succeeded.")
+                : fail(label + " has not joined the cluster yet.", CHECK_HEALTH, showLog());
+    }
+
+    /** Passes once the member has applied the first commit index that the leader reported after the start. */
+    private GateResult appliedCaughtUp(ClusterView cluster) {
+        Optional<MemberStatus> status = cluster.status(memberId);
+        if (status.isEmpty()) {
+            return failUnreachable(cluster).withCause(GateId.SAME_MEMBER);
+        }
+        // 0 means that the field was not sent, because a working leader has committed at least one entry.
+        long target = leaderCommitIndex == null ? 0 : leaderCommitIndex;
+        if (target <= 0) {
+            return fail("No leader has reported a commit index since the start.", AWAIT_ELECTION)
+                    .withCause(GateId.UNIT_ACTIVE);
+        }
+        long applied = status.get().raftAppliedIndex();
+        return applied >= target
+                ? pass("Applied index " + applied + " has reached the leader's commit index " + target + ".")
+                : fail(
+                        "Applied index " + applied + " is " + (target - applied) + " behind the leader's commit index "
+                                + target + ".",
+                        AWAIT_CATCH_UP);
+    }
+
+    /** Detects force-new-cluster, which keeps the member and cluster IDs but drops all other members. */
     private GateResult sameMembers(ClusterView cluster) {
         Set<MemberId> current = cluster.members().stream()
                 .flatMap(list -> list.members().stream())
                 .map(Member::id)
                 .collect(Collectors.toSet());
         if (expectation.members().equals(current)) {
-            return pass("The cluster has " + current.size() + " members.");
+            return pass("The membership is unchanged.");
         }
         return fail(
-                "The members have changed from " + ids(expectation.members()) + " to " + ids(current) + ".",
-                "If nobody changed them, the cluster has split. On each host, run: etcd-agentctl diagnose");
+                "The members have changed from " + toHex(expectation.members()) + " to " + toHex(current)
+                        + ". Unless this was intended, the cluster has split.",
+                new NextStep("On each host, run", "etcd-agentctl diagnose"));
     }
 
-    private static List<String> ids(Set<MemberId> members) {
+    private static List<String> toHex(Set<MemberId> members) {
         return members.stream().map(MemberId::hex).sorted().toList();
     }
 
-    /** Catching up with the leader proves nothing if the member is the leader, or if all members were set back. */
+    /** Catching up with the leader proves nothing if this member is the leader or all members were rolled back. */
     private GateResult dataNotBehind(ClusterView cluster) {
-        String remedy = "Run: etcd-agentctl diagnose";
-        if (cluster.rolledBack().containsKey(member)) {
-            return fail(cluster.rolledBack().get(member) + ".", remedy);
+        String rollback = cluster.rolledBack().get(memberId);
+        if (rollback != null) {
+            return fail(rollback + ".", DIAGNOSE);
         }
-        long applied =
-                cluster.status(member).map(MemberStatus::raftAppliedIndex).orElse(0L);
-        String evidence = "Applied index " + applied + "; the commit index before the stop was "
-                + expectation.commitIndex() + ".";
-        return applied >= expectation.commitIndex() ? pass(evidence) : fail(evidence, remedy);
-    }
-
-    private GateView result(GateId gate, GateResult finding) {
-        return finding.toView(gate, !OVERRIDABLE.contains(gate), overrides);
-    }
-
-    /** The supervisor reports that etcd is active. With {@code Type=notify}, etcd has then joined its peers. */
-    private GateResult unitActive(HealthObservation context) {
-        String remedy = "See why: " + manualCommands.status() + "; " + manualCommands.log();
-        if (context.unit().isEmpty()) {
-            return fail(StopGates.unitUnread(context), remedy);
-        }
-        UnitState unit = context.unit().get();
-        String history =
-                unit.describeRestarts().map(description -> "; " + description).orElse("") + ".";
-        String state = "The etcd unit is " + unit.describe();
-        return unit.isActive()
-                ? pass(state + history)
-                : fail(state + ", result " + unit.result() + ", exit status " + unit.exitStatus() + history, remedy);
-    }
-
-    /** etcd runs in another invocation than the one that was stopped, so the restart really happened. */
-    private GateResult restarted(String stopped, HealthObservation context) {
-        String remedy = "See what the unit did: " + manualCommands.status() + "; " + manualCommands.log();
-        Optional<String> run = context.unit().flatMap(UnitState::invocationId);
-        if (run.isEmpty()) {
-            return fail("The invocation ID of etcd is not known.", remedy);
-        }
-        return run.get().equals(stopped)
-                ? fail("etcd still runs in invocation " + stopped + ", which should have been stopped.", remedy)
-                : pass("etcd runs in invocation " + run.get() + "; before the restart it was " + stopped + ".");
-    }
-
-    /**
-     * The member that came up is the one that went down, in the same cluster: etcd did not start with an empty data
-     * directory, or with that of another member.
-     */
-    private GateResult sameMember(ClusterView observation) {
-        if (observation.clusterMismatch().isPresent()) {
-            return mismatch(inWords(
-                    observation.clusterMismatch().get().member(),
-                    observation.clusterMismatch().get().actualCluster()));
-        }
-        if (observation.localId().filter(local -> !local.equals(member)).isPresent()) {
-            return mismatch("member " + observation.localId().get().hex());
-        }
-        Optional<MemberStatus> status = observation.status(member);
-        if (observation.localId().isEmpty() || status.isEmpty()) {
-            return noAnswer(observation);
-        }
-        String found = inWords(status.get().memberId(), status.get().clusterId());
-        return found.equals(inWords(member, cluster)) ? pass("It is " + found + ", as before.") : mismatch(found);
-    }
-
-    private GateResult mismatch(String found) {
-        return fail(
-                "Expected " + inWords(member, cluster) + ", found " + found + ".",
-                "Compare the unit's data directory and initial cluster with the member list: "
-                        + manualCommands.settings() + "; etcdctl member list -w table");
-    }
-
-    private static String inWords(MemberId member, ClusterId cluster) {
-        return "member " + member.hex() + " of cluster " + cluster.hex();
-    }
-
-    /** The member serves linearizable reads, so it is connected to the quorum and takes part. A learner serves none; it is judged by its applied index. */
-    private GateResult linearizableRead(ClusterView observation) {
-        Optional<MemberStatus> status = observation.status(member);
+        Optional<MemberStatus> status = cluster.status(memberId);
         if (status.isEmpty()) {
-            return noAnswer(observation);
-        }
-        MemberObservation local = observation.observation(member).orElseThrow();
-        String label = local.member().label();
-        if (local.readFailure().isPresent()) {
-            return fail(
-                    "A linearizable read through " + label + " failed: "
-                            + local.readFailure().get(),
-                    whereToLook());
-        }
-        if (local.member().learner() || status.get().learner()) {
-            return expectation.allowLearner() && !status.get().leader().isNone()
-                    ? pass(label + " is a learner, and follows the leader.")
-                    : fail(label + " is a learner, which does not serve linearizable reads.", whereToLook());
-        }
-        return local.isHealthy()
-                ? pass("A linearizable read through " + label + " succeeded.")
-                : fail(label + " has not joined the cluster yet.", whereToLook());
-    }
-
-    /** The member has applied everything that the leader had committed when it was first asked after the start. */
-    private GateResult appliedCaughtUp(ClusterView observation) {
-        Optional<MemberStatus> status = observation.status(member);
-        if (status.isEmpty()) {
-            return noAnswer(observation);
-        }
-        // 0 means that the field was not sent: a working leader has committed something.
-        long commit = leaderCommit.orElse(0L);
-        if (commit <= 0) {
-            return fail(
-                    "No leader has reported its commit index since the start.",
-                    "Wait for the election to end, then check again: " + StopGates.LOOK_AT_STATUS);
+            return failUnreachable(cluster).withCause(GateId.SAME_MEMBER);
         }
         long applied = status.get().raftAppliedIndex();
-        String evidence = "Applied " + applied + ", the leader had committed " + commit;
-        return applied >= commit
-                ? pass(evidence + ".")
-                : fail(
-                        evidence + ": " + (commit - applied) + " to go.",
-                        "Wait until it has caught up: " + StopGates.LOOK_AT_STATUS);
+        String evidence = "The applied index is " + applied + "; the commit index before the stop was "
+                + expectation.commitIndex() + ".";
+        return applied >= expectation.commitIndex() ? pass(evidence) : fail(evidence, DIAGNOSE);
     }
 
-    /** All other gates have stayed open without interruption for the requested time. */
-    private GateResult settled(boolean othersOpen) {
-        long context = nanoClock.getAsLong();
-        wellSince = othersOpen ? wellSince.or(() -> Optional.of(context)) : Optional.empty();
-        Duration well = Duration.ofNanos(context - wellSince.orElse(context));
-        String evidence =
-                "All other gates have been open for " + well.toMillis() + " ms of " + settle.toMillis() + " ms.";
-        return well.compareTo(settle) >= 0
-                ? pass(evidence)
-                : fail(evidence, "Wait, or see which gate keeps closing: etcd-agentctl operations");
+    /** Passes once all other gates have passed without interruption for the settle time. */
+    private GateResult settled(List<GateView> failed) {
+        long now = nanoClock.getAsLong();
+        if (!failed.isEmpty()) {
+            passingSinceNanos = null;
+        } else if (passingSinceNanos == null) {
+            passingSinceNanos = now;
+        }
+        Duration elapsed = passingSinceNanos == null ? Duration.ZERO : Duration.ofNanos(now - passingSinceNanos);
+        String evidence = "All other gates have passed for " + elapsed.toMillis() + " ms (required: "
+                + settleTime.toMillis() + " ms).";
+        if (elapsed.compareTo(settleTime) >= 0) {
+            return pass(evidence);
+        }
+        GateResult result = fail(evidence, new NextStep("To see which gate keeps failing", "etcd-agentctl operations"));
+        return failed.isEmpty()
+                ? result
+                : result.withCause(GateId.find(failed.get(0).name()).orElseThrow());
     }
 
-    private GateResult noAnswer(ClusterView observation) {
-        return fail(
-                "The local member " + member.hex() + " does not answer: "
-                        + observation
-                                .observation(member)
-                                .map(local -> local.statusFailure().orElse("it has not joined yet"))
-                                .orElse("it is not on any known member list"),
-                whereToLook());
+    private GateResult failUnreachable(ClusterView cluster) {
+        String reason = cluster.observation(memberId)
+                .map(local -> local.statusFailure().orElse("it has not joined yet"))
+                .orElse("it is not in the member list");
+        return fail("The local member " + memberId.hex() + " is unreachable: " + reason + ".", CHECK_HEALTH, showLog());
     }
 
-    private String whereToLook() {
-        return "See why: etcd-agentctl health; " + manualCommands.log();
+    private NextStep showUnitStatus() {
+        return new NextStep("To check the unit", manualCommands.status());
+    }
+
+    private NextStep showLog() {
+        return new NextStep("To read etcd's log", manualCommands.log());
     }
 }

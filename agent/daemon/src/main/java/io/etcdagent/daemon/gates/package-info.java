@@ -1,19 +1,18 @@
 /**
- * Named conditions, each with what was seen and what to do about it. The {@link StopGates} must be open before etcd is
- * stopped, the {@link StartGates} before a started member counts as back, and the others before a member is replaced, a
- * cluster is rebuilt or NOSPACE is cleared. Gates only decide; {@code operation.GateCheck} gathers the facts for them.
+ * The preconditions of operations. The {@link StopGates} must pass before etcd is stopped, the {@link StartGates} verify
+ * a member after its start, and the remaining gates guard a recovery, a rebuild and the clearing of NOSPACE. Gates are
+ * pure functions; the operations collect their input.
  *
  * <p>A restart checks its gates four times, because the cluster can change in between:
  *
  * <ol>
- *   <li>When it is requested, so that a restart that cannot succeed now is refused at once.
- *   <li>When it holds the restart lock, which may be much later. It waits until all stop gates are open, and changes
- *       nothing before that.
- *   <li>Right before it stops etcd. Since the last check it has transferred leadership, written the disruption record
- *       and armed the rescue timer, and another member may have failed meanwhile. This is the check that protects the
- *       quorum. The first two only avoid restarts that would have to be given up.
- *   <li>After it has started etcd. It waits until all start gates are open, and only then removes the disruption
- *       record, so that no other member is stopped before this one is back.
+ *   <li>On request, so that a restart that cannot succeed is refused immediately.
+ *   <li>After acquiring the restart lock, which may be much later. Nothing is changed until all stop gates pass.
+ *   <li>Immediately before the stop. Another member may have failed while the restart transferred leadership, wrote the
+ *       disruption record and armed the rescue timer. This check protects the quorum; the first two only avoid restarts
+ *       that would have to be aborted.
+ *   <li>After the start. The disruption record is removed only when all start gates pass, so no other member is stopped
+ *       before this one is healthy.
  * </ol>
  */
 @NullMarked

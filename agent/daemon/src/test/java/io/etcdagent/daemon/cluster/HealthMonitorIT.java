@@ -190,7 +190,7 @@ class HealthMonitorIT {
                     () -> {
                         assertEquals(
                                 Optional.of("systemctl did not answer within 5 s"),
-                                monitor.refresh(TIMEOUT).unitFailure());
+                                monitor.refresh(TIMEOUT).unitFailure().map(UnitException::getMessage));
                         return monitor.report(AdditionalReasons.NONE).cluster().verdict();
                     },
                     Verdict.HEALTHY::equals);

@@ -7,6 +7,7 @@ import io.etcdagent.daemon.etcd.EtcdConnections;
 import io.etcdagent.daemon.testing.TestConnections;
 import io.etcdagent.daemon.time.SystemTime;
 import io.etcdagent.daemon.unit.ManualCommands;
+import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.testkit.Await;
 import io.etcdagent.testkit.EtcdProcess;
@@ -73,7 +74,8 @@ public final class TestObserver implements AutoCloseable {
                                 ManualCommands.systemd("etcd.service")),
                         Duration.ofSeconds(30))
                 .report(
-                        new HealthObservation(view, Optional.empty(), Optional.of("not asked"), Instant.EPOCH),
+                        new HealthObservation(
+                                view, Optional.empty(), Optional.of(new UnitException("not asked")), Instant.EPOCH),
                         Duration.ZERO,
                         AdditionalReasons.NONE);
     }

@@ -18,6 +18,7 @@ import io.etcdagent.daemon.etcd.TlsFailure;
 import io.etcdagent.daemon.preflight.PreflightFinding;
 import io.etcdagent.daemon.preflight.PreflightReport;
 import io.etcdagent.daemon.testing.ClusterFixture;
+import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.daemon.unit.UnitState;
 import io.etcdagent.daemon.unit.UnitState.ActiveState;
 import io.etcdagent.protocol.DiagnosisReport;
@@ -533,8 +534,10 @@ final class DiagnosisTest {
         assertFindings("", down(failed("signal", 6)));
         assertFindings("start-timed-out", down(failed("timeout", 0)));
         assertFindings("start-limit", down(failed("start-limit-hit", 1)));
-        assertFindings("unit-masked", down(STOPPED).noUnit("etcd.service is masked, so it could not be started"));
-        assertFindings("unit-unusable", down(STOPPED).noUnit("systemd has no unit etcd.service: name the one"));
+        assertFindings("unit-masked", down(STOPPED).unitError(UnitException.Kind.MASKED));
+        assertFindings("unit-unusable", down(STOPPED).unitError(UnitException.Kind.NOT_FOUND));
+        assertFindings("unit-unusable", down(STOPPED).unitError(UnitException.Kind.LOAD_FAILED));
+        assertFindings("", down(STOPPED).unitError(UnitException.Kind.OTHER));
     }
 
     @Test

@@ -12,6 +12,7 @@ import io.etcdagent.daemon.etcd.CertificateInfo;
 import io.etcdagent.daemon.etcd.MemberId;
 import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.daemon.unit.ManualCommands;
+import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.daemon.unit.UnitState;
 import io.etcdagent.daemon.unit.UnitState.ActiveState;
 import io.etcdagent.protocol.OperationKind;
@@ -36,7 +37,7 @@ final class EvidenceFixture {
 
     private final ClusterFixture cluster;
     private Optional<UnitState> unit = Optional.of(unit(ActiveState.ACTIVE, "running", "success", 0, 0));
-    private Optional<String> unitFailure = Optional.empty();
+    private Optional<UnitException> unitFailure = Optional.empty();
     private Optional<DiskEvidence> disk =
             Optional.of(disk(DirectoryState.NOT_EMPTY, 3, OptionalLong.of(100), AMPLE_FREE_BYTES));
     private Optional<CertificateInfo> certificate = Optional.empty();
@@ -100,9 +101,9 @@ final class EvidenceFixture {
         return this;
     }
 
-    EvidenceFixture noUnit(String error) {
+    EvidenceFixture unitError(UnitException.Kind kind) {
         unit = Optional.empty();
-        unitFailure = Optional.of(error);
+        unitFailure = Optional.of(new UnitException(kind, "simulated error"));
         return this;
     }
 

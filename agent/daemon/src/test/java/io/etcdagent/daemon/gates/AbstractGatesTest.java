@@ -18,14 +18,13 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
 
 /**
- * Checks what holds for every set of gates, with a table of situations. A subclass provides the table as the static
- * method {@code table}. Names of gates are separated by spaces.
+ * Base class for table-driven tests of a set of gates. A subclass provides its cases in a static method {@code table}.
+ * Gate lists are space-separated wire names.
  */
 abstract class AbstractGatesTest {
 
     private final List<GateId> expectedOrder;
 
-    /** @param gates in the order in which they are always returned */
     AbstractGatesTest(String gates) {
         this.expectedOrder = ids(gates);
     }
@@ -40,7 +39,7 @@ abstract class AbstractGatesTest {
         return GateId.find(gate.name()).orElseThrow();
     }
 
-    /** A situation, and exactly the gates that it closes. */
+    /** A cluster state and the exact set of gates that fail in it. */
     record GateCase(ClusterFixture cluster, String description, Set<GateId> failed) {
         @Override
         public String toString() {
@@ -69,8 +68,12 @@ abstract class AbstractGatesTest {
                 expectedOrder, results.stream().map(AbstractGatesTest::gateId).toList());
         for (GateView result : results) {
             assertFalse(result.evidence().isBlank(), result.name());
-            assertEquals(!result.passed(), result.remedy() != null, result.name());
+            assertEquals(result.passed(), result.advice().isEmpty(), result.name());
+            assertTrue(result.causedBy() == null || results.stream().anyMatch(result::isCausedBy), result.name());
         }
+        assertEquals(
+                testCase.failed().isEmpty(),
+                GateView.rootCauses(Gate.failed(results)).isEmpty());
     }
 
     @Test
@@ -90,22 +93,31 @@ abstract class AbstractGatesTest {
                 .collect(Collectors.toCollection(TreeSet::new));
     }
 
-    /** For a situation in which all gates are closed that can be closed together, and an operator overrides all. */
+    /** Overrides every gate and asserts which ones are overridden and which ones pass by themselves. */
     void assertOverridden(Set<GateId> soft, ClusterFixture cluster, Set<GateId> passing) {
         List<GateView> results = check(cluster, Set.of(GateId.values()));
         assertEquals(new TreeSet<>(soft), select(results, GateView::overridden));
         assertEquals(new TreeSet<>(passing), select(results, gate -> gate.passed() && !gate.overridden()));
     }
 
-    /** What operators read about a gate: part of its evidence, and parts of its remedy. */
-    void assertMessages(ClusterFixture cluster, String gate, String evidence, String... remedy) {
+    void assertRootCauses(ClusterFixture cluster, GateId... expected) {
+        List<GateView> failed = Gate.failed(check(cluster, Set.of()));
+        assertEquals(
+                List.of(expected),
+                GateView.rootCauses(failed).stream()
+                        .map(AbstractGatesTest::gateId)
+                        .toList());
+    }
+
+    /** Asserts that the evidence and the advice of a gate contain the given texts. */
+    void assertMessages(ClusterFixture cluster, GateId gate, String evidence, String... advice) {
         GateView view = check(cluster, Set.of()).stream()
-                .filter(result -> result.name().equals(gate))
+                .filter(result -> result.is(gate))
                 .findFirst()
                 .orElseThrow();
         assertTrue(view.evidence().contains(evidence), view.evidence());
-        for (String part : remedy) {
-            assertTrue(String.valueOf(view.remedy()).contains(part), view::toString);
+        for (String part : advice) {
+            assertTrue(view.advice().toString().contains(part), view::toString);
         }
     }
 }

@@ -16,7 +16,6 @@ import java.util.List;
 import java.util.Optional;
 import org.junit.jupiter.api.Test;
 
-/** Which entry of the member list is this node's, and whether the member at its endpoint is another one. */
 class ConfiguredMemberTest {
 
     private static final ConfiguredMember M1 = ClusterFixture.configured("m1", Optional.of(id(1)), peerUrl(1));
@@ -72,7 +71,7 @@ class ConfiguredMemberTest {
                 MEMBER_2);
     }
 
-    /** Its disk is new, and the cluster was rebuilt without it. */
+    /** Covers a host with a new disk whose cluster was rebuilt without it. */
     @Test
     void withFallbackId_unknownUnlistedMember_derivesUniqueId() {
         ConfiguredMember m3 = ClusterFixture.configured("m3", Optional.empty(), peerUrl(3));
@@ -89,14 +88,13 @@ class ConfiguredMemberTest {
         assertEquals(M1_WITHOUT_ID, M1_WITHOUT_ID.withFallbackId(Optional.empty()));
     }
 
-    private static void assertAmbiguous(String reason, String remedy, ConfiguredMember configured, Member... members) {
+    private static void assertAmbiguous(
+            String reason, String nextStep, ConfiguredMember configured, Member... members) {
         ConfiguredMember.Membership.Ambiguous ambiguous =
                 assertInstanceOf(ConfiguredMember.Membership.Ambiguous.class, configured.findIn(list(members)));
         assertTrue(ambiguous.reason().contains(reason), ambiguous.reason());
-        assertTrue(ambiguous.remedy().contains(remedy), ambiguous.remedy());
+        assertTrue(ambiguous.nextStep().text().contains(nextStep), ambiguous::toString);
     }
-
-    // ---- at a wrong endpoint ----
 
     @Test
     void findMismatchedEntry_otherMemberAtEndpoint_returnsEntry() {
@@ -116,7 +114,7 @@ class ConfiguredMemberTest {
                 renamed.findMismatchedEntry(ClusterFixture.of(3).cluster()));
     }
 
-    /** A copied file may have the name of another host. */
+    /** A settings file that was copied from another host may contain that host's name. */
     @Test
     void findMismatchedEntry_matchingPeerUrl_ignoresName() {
         ConfiguredMember misnamed = ClusterFixture.configured("m3", Optional.of(id(1)), peerUrl(1));

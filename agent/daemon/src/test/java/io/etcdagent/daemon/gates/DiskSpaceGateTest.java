@@ -27,7 +27,7 @@ class DiskSpaceGateTest {
         "41, 41, 12, false",
         "1000, 100, 174, true",
         "1000, 100, 173, false",
-        // etcd 3.3 reports no size in use
+        // etcd 3.3 does not report the size in use.
         "1000, 0, 500, false"
     })
     void check_knownShortage_cannotBeOverridden(long size, long inUse, long free, boolean passes) {

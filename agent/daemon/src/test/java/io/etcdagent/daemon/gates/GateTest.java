@@ -10,15 +10,15 @@ import org.junit.jupiter.api.Test;
 
 class GateTest {
 
-    private static final GateView LEADER = failed(GateId.ONE_LEADER, "Two leaders.");
+    private static final GateView LEADER = GateView.fail(GateId.ONE_LEADER, "Two leaders.");
 
     @Test
     void check_overrides_applyOnlyToFailedSoftGates() {
         List<Gate<String>> gates = List.of(
-                Gate.hard(GateId.ONE_LEADER, evidence -> Gate.fail(evidence, "wait")),
-                Gate.soft(GateId.NO_ALARM, evidence -> Gate.fail(evidence, "clear it")),
-                Gate.soft(GateId.CAUGHT_UP, evidence -> Gate.fail(evidence, "wait")),
-                Gate.soft(GateId.SETTLED, Gate::pass));
+                Gate.hard(GateId.ONE_LEADER, evidence -> GateResult.fail(evidence, "wait")),
+                Gate.soft(GateId.NO_ALARM, evidence -> GateResult.fail(evidence, "clear it")),
+                Gate.soft(GateId.CAUGHT_UP, evidence -> GateResult.fail(evidence, "wait")),
+                Gate.soft(GateId.SETTLED, GateResult::pass));
         assertEquals(
                 List.of(
                         new GateView(GateId.ONE_LEADER, true, false, "evidence", "wait", false),
@@ -29,22 +29,25 @@ class GateTest {
     }
 
     @Test
-    void summary_listsRootCauses() {
-        assertEquals("one-leader: Two leaders", Gate.summary(List.of(LEADER)));
+    void summary_listsMostExplanatoryGateFirst() {
+        GateView disruption = GateView.fail(GateId.NO_OTHER_DISRUPTION, "m2 is down.");
+        assertEquals("one-leader: Two leaders.", Gate.summary(List.of(LEADER)));
         assertEquals(
-                "one-leader, no-alarm (one-leader: Two leaders)",
-                Gate.summary(List.of(LEADER, failed(GateId.NO_ALARM, "An alarm."))));
+                "one-leader: Two leaders. no-alarm: An alarm.",
+                Gate.summary(List.of(LEADER, GateView.fail(GateId.NO_ALARM, "An alarm."))));
         assertEquals(
-                "one-leader, no-other-disruption (no-other-disruption: m2 is down)",
-                Gate.summary(List.of(LEADER, failed(GateId.NO_OTHER_DISRUPTION, "m2 is down."))));
+                "no-other-disruption: m2 is down. one-leader: Two leaders.", Gate.summary(List.of(LEADER, disruption)));
         assertEquals(
-                "no-other-disruption, cluster-reachable (cluster-reachable: No quorum)",
-                Gate.summary(List.of(
-                        failed(GateId.NO_OTHER_DISRUPTION, "m2 is down."),
-                        failed(GateId.CLUSTER_REACHABLE, "No quorum."))));
+                "cluster-reachable: No quorum. no-other-disruption: m2 is down.",
+                Gate.summary(List.of(disruption, GateView.fail(GateId.CLUSTER_REACHABLE, "No quorum."))));
     }
 
-    private static GateView failed(GateId name, String evidence) {
-        return new GateView(name, true, false, evidence, "wait", false);
+    @Test
+    void summary_omitsConsequenceOnlyIfCauseIsListed() {
+        GateView consequence =
+                GateResult.fail("No index.").withCause(GateId.ONE_LEADER).toView(GateId.CAUGHT_UP);
+
+        assertEquals("one-leader: Two leaders.", Gate.summary(List.of(LEADER, consequence)));
+        assertEquals("caught-up: No index.", Gate.summary(List.of(consequence)));
     }
 }

@@ -30,7 +30,7 @@ import java.util.OptionalLong;
 import java.util.Set;
 import org.junit.jupiter.api.Test;
 
-/** Each test changes one thing about a survivor with the newest data, whose two peers are dead. */
+/** Each test varies one aspect of a surviving member that has the latest data and two dead peers. */
 class RebuildGatesTest {
 
     private ClusterFixture cluster =
@@ -44,7 +44,7 @@ class RebuildGatesTest {
     private Optional<String> corruption = Optional.empty();
     private Confirmation confirmation = new Confirmation("1f", Optional.of("1f"), false);
 
-    /** The operator has confirmed that the peers are lost, unless a test is about that. */
+    /** Whether members-lost is overridden. */
     private boolean lossConfirmed = true;
 
     private static Peer unresponsive(Liveness liveness) {
@@ -116,7 +116,7 @@ class RebuildGatesTest {
         assertNull(assertHardFailure(GateId.NO_QUORUM).retryWith());
     }
 
-    /** They refuse the agent's certificate or login, or only listen. */
+    /** Covers voters that reject the agent's credentials or only accept connections. */
     @Test
     void noQuorum_unresponsiveButRunningQuorum_fails() {
         peers = List.of(unresponsive(ALIVE), unresponsive(DEAD));
@@ -193,7 +193,7 @@ class RebuildGatesTest {
         wal = new WalState.Backlog(28, 0);
         assertSuggestsOverride(GateId.WAL_APPLIED);
 
-        wal = new WalState.Unreadable("it is missing");
+        wal = new WalState.Unreadable("file not found");
         assertSuggestsOverride(GateId.WAL_APPLIED);
 
         wal = new WalState.Backlog(0, 2);
@@ -204,8 +204,9 @@ class RebuildGatesTest {
     void noQuorum_rebuiltElsewhere_suggestsJoin() {
         otherClusters = Optional.of("cluster 1f at http://127.0.0.2:2379");
 
-        assertTrue(String.valueOf(assertHardFailure(GateId.NO_QUORUM).remedy())
-                .endsWith(OtherClusters.joinCommand(ClusterFixture.MANUAL_COMMANDS.unit())));
+        assertEquals(
+                OtherClusters.joinCommand(ClusterFixture.MANUAL_COMMANDS.unit()),
+                assertHardFailure(GateId.NO_QUORUM).next().get(0).command());
     }
 
     @Test
@@ -227,8 +228,7 @@ class RebuildGatesTest {
         source = DataSource.unreadable("There is no usable data: /data does not exist.");
 
         assertEquals(GateId.DATA_SOURCE.wireName(), Gate.joinNames(failed(Set.of())));
-        assertTrue(
-                String.valueOf(assertHardFailure(GateId.DATA_SOURCE).remedy()).contains("--backup FILE"));
+        assertTrue(assertHardFailure(GateId.DATA_SOURCE).next().toString().contains("--backup FILE"));
     }
 
     @Test

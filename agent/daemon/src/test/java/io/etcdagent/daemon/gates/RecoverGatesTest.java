@@ -26,7 +26,7 @@ import org.junit.jupiter.api.Test;
 
 class RecoverGatesTest extends AbstractGatesTest {
 
-    /** The gates that judge the other members. All of them are closed while the other members are not known. */
+    /** The gates that fail if the other members cannot be determined. */
     private static final String PEER_GATES = "member-dead quorum-without-me no-learner-joining one-leader";
 
     private static final String UNIDENTIFIED_GATES = "member-identified " + PEER_GATES;
@@ -35,7 +35,7 @@ class RecoverGatesTest extends AbstractGatesTest {
     private static final long GIB = 1L << 30;
     private static final Duration STALE_AGE = Duration.ofSeconds(10);
     private static final DataState MOUNT_POINT = new DataState.Immovable("/data is a mount point", "adapt");
-    private static final FailureCause UNKNOWN_CAUSE = new FailureCause.Unknown("The log says nothing.");
+    private static final FailureCause UNKNOWN_CAUSE = new FailureCause.Unknown("The log shows no error.");
     private static final FailureCause DISK_FULL =
             new FailureCause.NotRepairedByRecovery("no-space", "The disk is full.", "df -h");
 
@@ -45,7 +45,7 @@ class RecoverGatesTest extends AbstractGatesTest {
                 + " data-directory disk-space data-unusable");
     }
 
-    private static ClusterFixture lost() {
+    private static ClusterFixture localDown() {
         return ClusterFixture.withFailedLocalMember(3);
     }
 
@@ -55,7 +55,7 @@ class RecoverGatesTest extends AbstractGatesTest {
                 new UnitState(state, subState, Optional.of("run-2"), Optional.empty(), 42, "exit-code", 2, restarts));
     }
 
-    /** m1, according to etcd's settings. */
+    /** Returns the settings of m1 with the peer URL of the given member. */
     private static Optional<ConfiguredMember> settings(Optional<MemberId> lastKnownId, int url) {
         return Optional.of(configured("m1", lastKnownId, peerUrl(url)));
     }
@@ -65,36 +65,35 @@ class RecoverGatesTest extends AbstractGatesTest {
     }
 
     /**
-     * Missing facts. Each must close a gate, or the gates would trust what nobody has seen. The gates of the lock and
-     * the record are the same as before a stop, so {@link StopGatesTest} has their other cases.
+     * Missing evidence must fail a gate. {@link StopGatesTest} covers the remaining cases of the lock and record gates.
      */
     static Stream<GateCase> missingEvidenceCases() {
         Optional<ConfiguredMember> withoutUrl = Optional.of(configured("m1", Optional.of(id(1))));
         return Stream.of(
-                failing(lost().unit(Optional.empty()), "the unit's state is missing", "unit-known member-dead"),
+                failing(localDown().unit(Optional.empty()), "unit state unavailable", "unit-known member-dead"),
                 failing(
-                        lost().unit(Optional.of(ClusterFixture.unit(ActiveState.UNKNOWN, Optional.empty()))),
-                        "the unit's state is a word of a later systemd",
+                        localDown().unit(Optional.of(ClusterFixture.unit(ActiveState.UNKNOWN, Optional.empty()))),
+                        "unrecognized unit state",
                         "unit-known"),
-                failing(lost().noMemberList(), "the member list is missing", "cluster-reachable " + UNIDENTIFIED_GATES),
-                failing(lost().listAge(Duration.ofMillis(1)), "the member list is remembered", "cluster-reachable"),
-                failing(lost().configured(Optional.empty()), "how etcd is configured is not known", UNIDENTIFIED_GATES),
-                failing(lost().configured(withoutUrl), "etcd is configured without a peer URL", UNIDENTIFIED_GATES),
-                failing(lost().notProbed(3), "another member was not asked", QUORUM_GATE),
-                failing(lost().unreachable(3), "another member gave no status", QUORUM_GATE),
-                failing(lost().readFails(3), "another member gave no linearizable read", QUORUM_GATE),
-                failing(lost().reportsLeader(3, MemberId.NONE), "another member knows no leader", "one-leader"),
-                failing(lost().alarmsUnavailable(), "the alarms are missing", "no-alarm"),
-                failing(lost().lock(new LockState.Unknown("timed out")), "the lock is unknown", "lock-held"),
+                failing(localDown().noMemberList(), "no member list", "cluster-reachable " + UNIDENTIFIED_GATES),
+                failing(localDown().listAge(Duration.ofMillis(1)), "stale member list", "cluster-reachable"),
+                failing(localDown().configured(Optional.empty()), "settings unavailable", UNIDENTIFIED_GATES),
+                failing(localDown().configured(withoutUrl), "no peer URL configured", UNIDENTIFIED_GATES),
+                failing(localDown().notProbed(3), "peer not probed", QUORUM_GATE),
+                failing(localDown().unreachable(3), "peer unreachable", QUORUM_GATE),
+                failing(localDown().readFails(3), "linearizable read fails on peer", QUORUM_GATE),
+                failing(localDown().reportsLeader(3, MemberId.NONE), "peer has no leader", "one-leader"),
+                failing(localDown().alarmsUnavailable(), "alarms unavailable", "no-alarm"),
+                failing(localDown().lock(new LockState.Unknown("timed out")), "lock state unknown", "lock-held"),
                 failing(
-                        lost().record(new RecordState.Unknown("timed out")),
-                        "the disruption record is unknown",
+                        localDown().record(new RecordState.Unknown("timed out")),
+                        "disruption record unknown",
                         "no-other-disruption"),
                 failing(
-                        lost().data(new DataState.Immovable("it is not known", "look")),
-                        "where the data lies is unknown",
+                        localDown().data(new DataState.Immovable("location unknown", "check the settings")),
+                        "data directory unknown",
                         "data-directory disk-space"),
-                failing(lost().cause(UNKNOWN_CAUSE), "why the member is dead is unknown", "data-unusable"));
+                failing(localDown().cause(UNKNOWN_CAUSE), "failure cause unknown", "data-unusable"));
     }
 
     static Stream<GateCase> table() {
@@ -106,119 +105,112 @@ class RecoverGatesTest extends AbstractGatesTest {
         Optional<UnitState> down = unit(ActiveState.INACTIVE, 0);
         Optional<UnitState> running = unit(ActiveState.ACTIVE, 0);
         return Stream.of(
-                passing(lost(), "one of three is lost"),
-                passing(ClusterFixture.withFailedLocalMember(5), "one of five is lost"),
-                passing(lost().unit(down), "its unit is down"),
-                passing(lost().unit(unit(ActiveState.ACTIVE, 3)), "its unit is started again and again"),
+                passing(localDown(), "one of three down"),
+                passing(ClusterFixture.withFailedLocalMember(5), "one of five down"),
+                passing(localDown().unit(down), "unit inactive"),
+                passing(localDown().unit(unit(ActiveState.ACTIVE, 3)), "unit crash-looping"),
                 failing(
-                        lost().unreachable(1, Liveness.ALIVE).unit(unit(ActiveState.ACTIVE, 3)),
-                        "it was restarted once, and rejects the agent",
+                        localDown().unreachable(1, Liveness.ALIVE).unit(unit(ActiveState.ACTIVE, 3)),
+                        "auto-restarted and rejects the agent",
                         "member-dead"),
                 failing(
-                        lost().unreachable(1, Liveness.UNKNOWN).unit(unit(ActiveState.ACTIVE, 3)),
-                        "it was restarted once, and cannot be reached",
+                        localDown().unreachable(1, Liveness.UNKNOWN).unit(unit(ActiveState.ACTIVE, 3)),
+                        "auto-restarted with unknown liveness",
                         "member-dead"),
                 failing(
-                        lost().unreachable(1, Liveness.ALIVE).unit(down),
-                        "it listens, outside its unit",
+                        localDown().unreachable(1, Liveness.ALIVE).unit(down),
+                        "listening outside its unit",
                         "member-dead"),
-                passing(
-                        lost().unreachable(1, Liveness.UNKNOWN).unit(down),
-                        "its unit is down, and a firewall drops packets"),
-                failing(lost().reachable(1), "it answers", "member-dead"),
-                failing(lost().reachable(1).unit(down), "it answers, although its unit is down", "member-dead"),
-                failing(lost().unit(running), "it does not answer, and its etcd just runs", "member-dead"),
-                failing(lost().removed(1).unit(running), "it was removed, and its etcd just runs", "member-dead"));
+                passing(localDown().unreachable(1, Liveness.UNKNOWN).unit(down), "unit inactive, packets dropped"),
+                failing(localDown().reachable(1), "member responds", "member-dead"),
+                failing(localDown().reachable(1).unit(down), "member responds, unit inactive", "member-dead"),
+                failing(localDown().unit(running), "member unreachable, unit active", "member-dead"),
+                failing(localDown().removed(1).unit(running), "member removed, unit active", "member-dead"));
     }
 
     private static Stream<GateCase> identityCases() {
         Optional<ConfiguredMember> withoutId = settings(Optional.empty(), 1);
         return Stream.of(
-                passing(lost().removed(1), "it was taken off the list"),
-                passing(lost().removed(1).unstarted(1, true), "an earlier attempt added a learner"),
-                passing(lost().removed(1).unstarted(1, false), "an earlier attempt added a voter"),
-                passing(lost().configured(withoutId), "the agent never heard it, and it is on the list"),
-                failing(lost().removed(1).configured(withoutId), "never heard, and on no list", UNIDENTIFIED_GATES),
+                passing(localDown().removed(1), "member already removed"),
+                passing(localDown().removed(1).unstarted(1, true), "leftover learner entry"),
+                passing(localDown().removed(1).unstarted(1, false), "leftover voter entry"),
+                passing(localDown().configured(withoutId), "no known ID, listed"),
+                failing(localDown().removed(1).configured(withoutId), "no known ID, not listed", UNIDENTIFIED_GATES),
                 failing(
-                        lost().configured(settings(Optional.of(id(1)), 9)),
-                        "it is listed with another URL",
+                        localDown().configured(settings(Optional.of(id(1)), 9)),
+                        "listed with a different URL",
                         UNIDENTIFIED_GATES),
                 failing(
-                        lost().configured(settings(Optional.of(id(1)), 2)),
-                        "its URL is another member's",
+                        localDown().configured(settings(Optional.of(id(1)), 2)),
+                        "URL belongs to another member",
                         UNIDENTIFIED_GATES));
     }
 
     private static Stream<GateCase> peerCases() {
         ClusterFixture voterAndLearner = ClusterFixture.withFailedLocalMember(2).learner(3);
         return Stream.of(
-                failing(lost().unreachable(3), "a second of three is dead", QUORUM_GATE),
-                passing(ClusterFixture.withFailedLocalMember(5).unreachable(3), "a second of five is dead"),
-                passing(ClusterFixture.withFailedLocalMember(5).removed(3), "the second of five has been removed"),
+                failing(localDown().unreachable(3), "two of three down", QUORUM_GATE),
+                passing(ClusterFixture.withFailedLocalMember(5).unreachable(3), "two of five down"),
+                passing(ClusterFixture.withFailedLocalMember(5).removed(3), "one of five down, one removed"),
                 passing(
                         ClusterFixture.withFailedLocalMember(7).unreachable(3).unreachable(4, Liveness.UNKNOWN),
-                        "three of seven are down"),
+                        "three of seven down"),
                 failing(
                         ClusterFixture.withFailedLocalMember(5).unreachable(3).unreachable(4),
-                        "three of five are dead",
+                        "three of five down",
                         QUORUM_GATE),
-                failing(ClusterFixture.withFailedLocalMember(4).unreachable(3), "two of four are dead", QUORUM_GATE),
+                failing(ClusterFixture.withFailedLocalMember(4).unreachable(3), "two of four down", QUORUM_GATE),
                 failing(
                         ClusterFixture.withFailedLocalMember(5).unreachable(3).rolledBack(4),
-                        "of five, a third went back in time",
+                        "two of five down, one rolled back",
                         QUORUM_GATE),
                 failing(
-                        lost().unreachable(2).unreachable(3).listAge(Duration.ofMinutes(5)),
-                        "nobody answers",
+                        localDown().unreachable(2).unreachable(3).listAge(Duration.ofMinutes(5)),
+                        "no member responds",
                         "cluster-reachable one-leader " + QUORUM_GATE),
-                failing(lost().rolledBack(3), "another member went back in time, too", QUORUM_GATE),
-                passing(ClusterFixture.withFailedLocalMember(5).rolledBack(3), "one of four others went back in time"),
-                passing(lost().rolledBack(1), "it is known of the dead one that it went back in time"),
-                failing(lost().lostWrites("Writes are lost."), "the cluster has lost writes", QUORUM_GATE),
-                failing(lost().inCluster(3, OTHER_CLUSTER), "another member runs in another cluster", QUORUM_GATE),
+                failing(localDown().rolledBack(3), "peer rolled back", QUORUM_GATE),
+                passing(ClusterFixture.withFailedLocalMember(5).rolledBack(3), "one of four peers rolled back"),
+                passing(localDown().rolledBack(1), "local member rolled back"),
+                failing(localDown().lostWrites("Writes are lost."), "cluster lost writes", QUORUM_GATE),
+                failing(localDown().inCluster(3, OTHER_CLUSTER), "peer in another cluster", QUORUM_GATE),
                 failing(
-                        lost().servedBy(id(9), OTHER_CLUSTER),
-                        "one of another cluster answers here",
+                        localDown().servedBy(id(9), OTHER_CLUSTER),
+                        "local endpoint served by another cluster",
                         "cluster-reachable"),
-                failing(lost().reportsMemberId(3, id(2)), "another member answers at the URL of another", QUORUM_GATE),
-                failing(lost().learner(4), "a learner catches up", "no-learner-joining"),
-                failing(lost().unstarted(4, true), "a learner was added and has not joined", "no-learner-joining"),
-                failing(lost().unstarted(4, false), "a voter has not joined", "no-learner-joining " + QUORUM_GATE),
+                failing(localDown().reportsMemberId(3, id(2)), "peer reports the ID of another member", QUORUM_GATE),
+                failing(localDown().learner(4), "learner catching up", "no-learner-joining"),
+                failing(localDown().unstarted(4, true), "unstarted learner", "no-learner-joining"),
+                failing(localDown().unstarted(4, false), "unstarted voter", "no-learner-joining " + QUORUM_GATE),
                 failing(
-                        lost().removed(1).unstarted(1, false).unreachable(3),
-                        "an earlier attempt added a voter, and no quorum stands without it",
+                        localDown().removed(1).unstarted(1, false).unreachable(3),
+                        "leftover voter entry, no quorum without it",
                         QUORUM_GATE),
-                failing(lost().alarm(2, "NOSPACE"), "an alarm stands", "no-alarm"),
-                failing(lost().reportsLeader(3, id(3)), "the others name two leaders", "one-leader"),
+                failing(localDown().alarm(2, "NOSPACE"), "alarm active", "no-alarm"),
+                failing(localDown().reportsLeader(3, id(3)), "peers disagree on the leader", "one-leader"),
                 failing(
-                        lost().reportsLeader(2, id(1)).reportsLeader(3, id(1)),
-                        "the others still name the dead one",
+                        localDown().reportsLeader(2, id(1)).reportsLeader(3, id(1)),
+                        "peers still report the dead member as leader",
                         "one-leader"),
-                failing(ClusterFixture.withFailedLocalMember(1), "a single member", "quorum-without-me one-leader"),
+                failing(ClusterFixture.withFailedLocalMember(1), "single member", "quorum-without-me one-leader"),
                 failing(ClusterFixture.withFailedLocalMember(2), "two members", "quorum-without-me"),
-                passing(
-                        ClusterFixture.withFailedLocalMember(2).removed(1),
-                        "the other member is alone, as after a rebuild"),
-                failing(
-                        voterAndLearner,
-                        "one voter and a learner: a learner gives no quorum",
-                        "quorum-without-me no-learner-joining"));
+                passing(ClusterFixture.withFailedLocalMember(2).removed(1), "single remaining voter after a rebuild"),
+                failing(voterAndLearner, "one voter and one learner", "quorum-without-me no-learner-joining"));
     }
 
     private static Stream<GateCase> hostCases() {
         return Stream.of(
-                failing(lost().joinBlocker("it says new"), "the unit does not take how to join", "join-settings"),
-                failing(lost().data(MOUNT_POINT), "the data directory cannot be renamed", "data-directory disk-space"),
-                passing(lost().data(movableData(GIB, GIB, GIB, GIB)), "there is just room enough"),
+                failing(localDown().joinBlocker("conflicting flag"), "join settings ignored", "join-settings"),
+                failing(localDown().data(MOUNT_POINT), "data directory not movable", "data-directory disk-space"),
+                passing(localDown().data(movableData(GIB, GIB, GIB, GIB)), "exactly enough space"),
                 failing(
-                        lost().data(movableData(GIB - 1, GIB, GIB, GIB)),
-                        "one byte is missing for the data",
+                        localDown().data(movableData(GIB - 1, GIB, GIB, GIB)),
+                        "one byte short for the data",
                         "disk-space"),
                 failing(
-                        lost().data(movableData(GIB, GIB, GIB - 1, GIB)),
-                        "one byte is missing for the snapshot",
+                        localDown().data(movableData(GIB, GIB, GIB - 1, GIB)),
+                        "one byte short for the snapshot",
                         "disk-space"),
-                failing(lost().cause(DISK_FULL), "something else is wrong with it", "data-unusable"));
+                failing(localDown().cause(DISK_FULL), "cause not fixed by a recovery", "data-unusable"));
     }
 
     @Override
@@ -244,7 +236,7 @@ class RecoverGatesTest extends AbstractGatesTest {
                 .readFails(2)
                 .lock(new LockState.Unknown("timed out"))
                 .record(new RecordState.Unknown("timed out"))
-                .joinBlocker("it says new")
+                .joinBlocker("conflicting flag")
                 .data(MOUNT_POINT)
                 .cause(UNKNOWN_CAUSE);
         assertEquals(soft, Gate.overridable(RecoverGates.GATES));
@@ -252,38 +244,44 @@ class RecoverGatesTest extends AbstractGatesTest {
     }
 
     @Test
+    void rootCauses_omitDependentGates() {
+        assertRootCauses(localDown().noMemberList(), GateId.CLUSTER_REACHABLE);
+        assertRootCauses(localDown().configured(Optional.empty()), GateId.MEMBER_IDENTIFIED);
+        assertRootCauses(localDown().unit(Optional.empty()), GateId.UNIT_KNOWN);
+        assertRootCauses(localDown().data(MOUNT_POINT), GateId.DATA_DIRECTORY);
+    }
+
+    @Test
     void messages_describeLocalMember() {
         String m1 = "m1 (8000000000000001)";
-        assertMessages(lost(), "member-identified", "This node's member is " + m1 + "; it would be replaced.");
+        assertMessages(localDown(), GateId.MEMBER_IDENTIFIED, "The local member " + m1 + " would be replaced.");
         assertMessages(
-                lost().removed(1),
-                "member-identified",
-                "This node's member 8000000000000001 has already been removed from the cluster; a new one would be"
-                        + " added.");
+                localDown().removed(1),
+                GateId.MEMBER_IDENTIFIED,
+                "The local member 8000000000000001 has already been removed. A new member would be added.");
         assertMessages(
-                lost().removed(1).unstarted(1, true),
-                "member-identified",
-                "as 8000000000000001, a learner that never joined");
+                localDown().removed(1).unstarted(1, true),
+                GateId.MEMBER_IDENTIFIED,
+                "as the unstarted learner 8000000000000001");
         assertMessages(
-                lost().configured(settings(Optional.of(id(1)), 9)),
-                "member-identified",
-                "It is unclear which member belongs to this node: " + m1,
+                localDown().configured(settings(Optional.of(id(1)), 9)),
+                GateId.MEMBER_IDENTIFIED,
+                "Cannot identify the local member. " + m1,
                 "etcdctl member update 8000000000000001");
         assertMessages(
-                lost().reachable(1),
-                "member-dead",
-                m1 + " is alive: it answers, and has applied " + ClusterFixture.COMMIT_INDEX
-                        + " entries of the raft log.",
+                localDown().reachable(1),
+                GateId.MEMBER_DEAD,
+                m1 + " is alive and responds with applied index " + ClusterFixture.COMMIT_INDEX,
                 "systemctl stop etcd-main.service");
         assertMessages(
-                lost().cause(DISK_FULL),
-                "data-unusable",
+                localDown().cause(DISK_FULL),
+                GateId.DATA_UNUSABLE,
                 "Diagnosis no-space: The disk is full. Replacing the member would not fix that.",
                 "df -h");
         assertMessages(
-                lost().cause(UNKNOWN_CAUSE),
-                "data-unusable",
-                "It is not known why this member is down: The log says nothing.",
+                localDown().cause(UNKNOWN_CAUSE),
+                GateId.DATA_UNUSABLE,
+                "Cannot determine why this member is down. The log shows no error.",
                 "--override data-unusable");
     }
 
@@ -291,61 +289,61 @@ class RecoverGatesTest extends AbstractGatesTest {
     void messages_smallCluster_describeDataLossRisk() {
         assertMessages(
                 ClusterFixture.withFailedLocalMember(1),
-                "quorum-without-me",
-                "This member is the whole cluster: there is no other copy of the data to recover it from.",
-                "which loses every later write",
+                GateId.QUORUM_WITHOUT_ME,
+                "This member is the only voter, so there is no other copy of the data to recover from.",
+                "lose all later writes",
                 "etcd-agentctl rebuild --backup FILE");
         assertMessages(
                 ClusterFixture.withFailedLocalMember(2),
-                "quorum-without-me",
-                "m2 (8000000000000002), has no quorum by itself",
-                "on the host of the other one: etcd-agentctl rebuild");
-        // That voter alone is the quorum that adds this node.
+                GateId.QUORUM_WITHOUT_ME,
+                "m2 (8000000000000002) has no quorum by itself",
+                "on the other member's host: etcd-agentctl rebuild");
+        // The single voter is a quorum and can add this node.
         assertMessages(
                 ClusterFixture.withFailedLocalMember(2).removed(1),
-                "quorum-without-me",
-                "The cluster has one voter, m2 (8000000000000002), as after a rebuild. With this node it has two, and"
-                        + " needs both until a third one joins.");
+                GateId.QUORUM_WITHOUT_ME,
+                "The cluster has one voter, m2 (8000000000000002), as after a rebuild. Once this node has joined, both voters are required");
     }
 
     @Test
     void messages_describeBlockingPeers() {
         String m3 = "m3 (8000000000000003)";
         assertMessages(
-                lost().unreachable(3), "quorum-without-me", m3 + " is unreachable: refused.", "etcd-agentctl diagnose");
-        assertMessages(lost().rolledBack(3), "quorum-without-me", m3 + " was rolled back");
+                localDown().unreachable(3),
+                GateId.QUORUM_WITHOUT_ME,
+                m3 + " is unreachable: refused.",
+                "etcd-agentctl diagnose");
+        assertMessages(localDown().rolledBack(3), GateId.QUORUM_WITHOUT_ME, m3 + " was rolled back");
         assertMessages(
-                lost().listAge(Duration.ofMinutes(5)),
-                "cluster-reachable",
-                "300 s ago",
-                "no member can be removed or added",
+                localDown().listAge(Duration.ofMinutes(5)),
+                GateId.CLUSTER_REACHABLE,
+                "300 s ago. Without a quorum, no member can be removed or added.",
                 "etcd-agentctl diagnose");
         assertMessages(
                 ClusterFixture.withFailedLocalMember(5).unreachable(3).unreachable(4),
-                "quorum-without-me",
-                "2 healthy without this member (m2 (8000000000000002), m5 (8000000000000005)), 3 of 5 voters needed");
-        ClusterFixture otherCluster = lost().servedBy(id(9), OTHER_CLUSTER);
-        assertMessages(otherCluster, "cluster-reachable", "of cluster bad");
-        assertMessages(otherCluster, "cluster-reachable", ClusterFixture.CLUSTER_ID.hex());
+                GateId.QUORUM_WITHOUT_ME,
+                "Only 2 healthy voters would remain; 3 are required.");
+        ClusterFixture otherCluster = localDown().servedBy(id(9), OTHER_CLUSTER);
+        assertMessages(otherCluster, GateId.CLUSTER_REACHABLE, "of cluster bad");
+        assertMessages(otherCluster, GateId.CLUSTER_REACHABLE, ClusterFixture.CLUSTER_ID.hex());
         assertMessages(
-                lost().unstarted(4, true),
-                "no-learner-joining",
-                "Still joining, or added but never started: (unstarted) (8000000000000004).",
+                localDown().unstarted(4, true),
+                GateId.NO_LEARNER_JOINING,
+                "Still joining or never started: (unstarted) (8000000000000004).",
                 "etcd-agentctl diagnose");
     }
 
     @Test
     void messages_describeHostProblems() {
         assertMessages(
-                lost().joinBlocker("its command line says new"),
-                "join-settings",
-                "This node's etcd cannot be told how to join: its command line says new.",
+                localDown().joinBlocker("conflicting flag"),
+                GateId.JOIN_SETTINGS,
+                "Cannot configure etcd to join the cluster: conflicting flag",
                 "ETCD_INITIAL_CLUSTER_STATE");
         assertMessages(
-                lost().data(movableData(100L << 20, GIB, 9 * GIB, 2 * GIB)),
-                "disk-space",
-                "The new data needs 1.0 GiB next to the old, which is kept, and 100.0 MiB is free; the snapshot needs"
-                        + " 2.0 GiB of 9.0 GiB.",
+                localDown().data(movableData(100L << 20, GIB, 9 * GIB, 2 * GIB)),
+                GateId.DISK_SPACE,
+                "The new data needs 1.0 GiB in addition to the old data (100.0 MiB free). The snapshot needs 2.0 GiB (9.0 GiB free).",
                 "*.removed-*");
     }
 }

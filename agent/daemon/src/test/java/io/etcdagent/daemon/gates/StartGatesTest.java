@@ -32,7 +32,7 @@ class StartGatesTest extends AbstractGatesTest {
         super("unit-active restarted same-member local-linearizable-read applied-caught-up no-alarm settled");
     }
 
-    /** m1 is back, and m2 leads. */
+    /** Returns a cluster led by m2 in which m1 has been restarted. */
     private static ClusterFixture restarted() {
         return ClusterFixture.withLeader(3, 2);
     }
@@ -43,55 +43,52 @@ class StartGatesTest extends AbstractGatesTest {
 
     static Stream<GateCase> missingEvidenceCases() {
         return Stream.of(
-                failing(restarted().unit(Optional.empty()), "the unit's state is missing", INACTIVE_GATES),
-                failing(restarted().unit(unit(ActiveState.ACTIVE)), "the invocation is missing", "restarted"),
-                failing(restarted().noMemberList(), "the member list is missing", UNREACHABLE_GATES),
-                failing(restarted().local(Optional.empty()), "the local member is unknown", "same-member"),
-                failing(restarted().notProbed(1), "the local member was not asked", UNREACHABLE_GATES),
-                failing(restarted().unreachable(1), "the local member gave no status", UNREACHABLE_GATES),
-                failing(restarted().readFails(1), "the local member gave no read", "local-linearizable-read"),
-                failing(restarted().reportsLeader(2, MemberId.NONE), "no leader told its index", "applied-caught-up"),
-                failing(restarted().committed(0), "the leader's index is a zero", "applied-caught-up"),
-                failing(restarted().alarmsUnavailable(), "the alarms are missing", "no-alarm"));
+                failing(restarted().unit(Optional.empty()), "unit state unavailable", INACTIVE_GATES),
+                failing(restarted().unit(unit(ActiveState.ACTIVE)), "no invocation ID", "restarted"),
+                failing(restarted().noMemberList(), "no member list", UNREACHABLE_GATES),
+                failing(restarted().local(Optional.empty()), "local member ID unknown", "same-member"),
+                failing(restarted().notProbed(1), "local member not probed", UNREACHABLE_GATES),
+                failing(restarted().unreachable(1), "local member unreachable", UNREACHABLE_GATES),
+                failing(restarted().readFails(1), "linearizable read fails", "local-linearizable-read"),
+                failing(restarted().reportsLeader(2, MemberId.NONE), "no leader", "applied-caught-up"),
+                failing(restarted().committed(0), "leader reports commit index 0", "applied-caught-up"),
+                failing(restarted().alarmsUnavailable(), "alarms unavailable", "no-alarm"));
     }
 
     static Stream<GateCase> table() {
         return Stream.concat(
                 missingEvidenceCases(),
                 Stream.of(
-                        passing(restarted(), "all is well"),
-                        passing(restarted().unreachable(3), "another member is down"),
-                        failing(restarted().unit(unit(ActiveState.FAILED)), "the unit failed", INACTIVE_GATES),
+                        passing(restarted(), "healthy"),
+                        passing(restarted().unreachable(3), "peer down"),
+                        failing(restarted().unit(unit(ActiveState.FAILED)), "unit failed", INACTIVE_GATES),
                         failing(
                                 restarted().unit(unit(ActiveState.ACTIVE, "run-1")),
-                                "the same run as before",
+                                "invocation ID unchanged",
                                 "restarted"),
-                        failing(restarted().local(Optional.of(id(9))), "another member came up", "same-member"),
+                        failing(restarted().local(Optional.of(id(9))), "different member started", "same-member"),
                         failing(
                                 restarted().reportsMemberId(1, id(3)),
-                                "another member answers at its endpoint",
+                                "endpoint reports a different member ID",
                                 "same-member"),
-                        failing(
-                                restarted().inCluster(1, OTHER_CLUSTER),
-                                "it came up in another cluster",
-                                "same-member"),
+                        failing(restarted().inCluster(1, OTHER_CLUSTER), "started in another cluster", "same-member"),
                         failing(
                                 restarted().servedBy(id(9), OTHER_CLUSTER),
-                                "a member of another cluster came up",
+                                "endpoint served by another cluster",
                                 UNREACHABLE_GATES),
-                        failing(restarted().learner(1), "it is listed as a learner", "local-linearizable-read"),
-                        failing(restarted().reportsLearner(1), "it says it is a learner", "local-linearizable-read"),
-                        failing(restarted().unstarted(1, false), "it has not joined", UNREACHABLE_GATES),
-                        failing(restarted().applied(1, COMMIT_INDEX - 1), "one entry is missing", "applied-caught-up"),
-                        passing(restarted().applied(1, COMMIT_INDEX + 1), "it is ahead of what the leader said"),
-                        failing(restarted().alarm(1, "CORRUPT"), "an alarm is raised", "no-alarm"),
-                        failing(restarted().alarm(1, "7"), "an alarm is raised that nobody knows", "no-alarm"),
-                        passing(restarted().alarm(2, "NOSPACE"), "there is no space anywhere"),
+                        failing(restarted().learner(1), "listed as a learner", "local-linearizable-read"),
+                        failing(restarted().reportsLearner(1), "reports being a learner", "local-linearizable-read"),
+                        failing(restarted().unstarted(1, false), "not joined yet", UNREACHABLE_GATES),
+                        failing(restarted().applied(1, COMMIT_INDEX - 1), "one entry behind", "applied-caught-up"),
+                        passing(restarted().applied(1, COMMIT_INDEX + 1), "ahead of the leader's commit index"),
+                        failing(restarted().alarm(1, "CORRUPT"), "CORRUPT alarm", "no-alarm"),
+                        failing(restarted().alarm(1, "7"), "unrecognized alarm", "no-alarm"),
+                        passing(restarted().alarm(2, "NOSPACE"), "NOSPACE alarm"),
                         failing(
                                 restarted().alarm(2, "NOSPACE").alarm(1, "CORRUPT"),
-                                "there is no space, and more",
+                                "NOSPACE and CORRUPT alarms",
                                 "no-alarm"),
-                        failing(restarted().settle(Duration.ofMillis(1)), "it has only just become well", "settled")));
+                        failing(restarted().settle(Duration.ofMillis(1)), "settle time not elapsed", "settled")));
     }
 
     private long nanos;
@@ -172,7 +169,7 @@ class StartGatesTest extends AbstractGatesTest {
         return table();
     }
 
-    /** If etcd was only defragmented, the same run goes on, and everything else must hold as after a restart. */
+    /** A defragmentation does not restart etcd, but all other start gates still apply. */
     @ParameterizedTest
     @MethodSource("table")
     void check_noStoppedInvocation_omitsRestartedGate(GateCase testCase) {
@@ -196,7 +193,13 @@ class StartGatesTest extends AbstractGatesTest {
         assertOverridden(soft, allFailing, Set.of());
     }
 
-    // ---- what is remembered between checks ----
+    @Test
+    void rootCauses_unitFailed_omitDependentGates() {
+        ClusterFixture cluster =
+                restarted().unit(unit(ActiveState.FAILED)).unreachable(1).settle(Duration.ofSeconds(2));
+
+        assertRootCauses(cluster, GateId.UNIT_ACTIVE);
+    }
 
     @Test
     void settled_otherGateFails_restartsTimer() {
@@ -219,7 +222,7 @@ class StartGatesTest extends AbstractGatesTest {
         assertEquals(List.of(), failedAt(2000, gates, restarted()));
     }
 
-    /** It catches up with later writes like every other member. Waiting for them would never end in a busy cluster. */
+    /** In a busy cluster, waiting for the current commit index would never end. */
     @Test
     void appliedCaughtUp_usesFirstCommitIndexAfterStart() {
         StartGates gates = gates(Duration.ZERO);
@@ -251,15 +254,14 @@ class StartGatesTest extends AbstractGatesTest {
     @Test
     void nextSteps_nameLocalUnit() {
         ClusterFixture cluster = restarted().unit(Optional.empty()).servedBy(id(9), OTHER_CLUSTER);
+        String status = "systemctl status etcd-main.service";
+        String log = "journalctl -u etcd-main.service -n 50";
+        assertMessages(cluster, GateId.UNIT_ACTIVE, "", status, log);
+        assertMessages(cluster, GateId.RESTARTED, "", status);
         assertMessages(
-                cluster,
-                "unit-active",
-                "",
-                "See why: systemctl status etcd-main.service; journalctl -u etcd-main.service -n 50");
-        assertMessages(cluster, "restarted", "", "See what the unit did: systemctl status etcd-main.service");
-        assertMessages(cluster, "same-member", "", "systemctl cat etcd-main.service; etcdctl member list -w table");
-        for (String gate : List.of("local-linearizable-read", "applied-caught-up")) {
-            assertMessages(cluster, gate, "", "See why: etcd-agentctl health; journalctl -u etcd-main.service -n 50");
+                cluster, GateId.SAME_MEMBER, "", "systemctl cat etcd-main.service", "etcdctl member list -w table");
+        for (GateId gate : List.of(GateId.LOCAL_LINEARIZABLE_READ, GateId.APPLIED_CAUGHT_UP)) {
+            assertMessages(cluster, gate, "", "etcd-agentctl health", log);
         }
     }
 }

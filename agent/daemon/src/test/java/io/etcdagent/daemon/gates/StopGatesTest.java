@@ -24,7 +24,7 @@ import org.junit.jupiter.api.Test;
 
 class StopGatesTest extends AbstractGatesTest {
 
-    /** The gates that judge members. All of them are closed while the local member is not known. */
+    /** The gates that fail if the local member cannot be identified. */
     private static final String MEMBER_GATES = "cluster-reachable all-members-started others-healthy quorum-without-me"
             + " no-learner-joining one-leader caught-up same-member";
 
@@ -38,7 +38,7 @@ class StopGatesTest extends AbstractGatesTest {
                 + " no-learner-joining one-leader caught-up no-other-disruption lock-held same-member");
     }
 
-    private static ClusterFixture three() {
+    private static ClusterFixture threeMembers() {
         return ClusterFixture.of(3);
     }
 
@@ -46,32 +46,29 @@ class StopGatesTest extends AbstractGatesTest {
         return Optional.of(ClusterFixture.unit(state, Optional.empty()));
     }
 
-    /** Missing facts. Each must close a gate, or the gates would trust what nobody has seen. */
+    /** Missing evidence must fail a gate. */
     static Stream<GateCase> missingEvidenceCases() {
         return Stream.of(
-                failing(three().unit(Optional.empty()), "the unit's state is missing", "unit-known"),
+                failing(threeMembers().unit(Optional.empty()), "unit state unavailable", "unit-known"),
+                failing(threeMembers().unit(unit(ActiveState.UNKNOWN)), "unrecognized unit state", "unit-known"),
+                failing(threeMembers().noMemberList(), "no member list", MEMBER_GATES),
+                failing(threeMembers().listAge(Duration.ofMillis(1)), "stale member list", "cluster-reachable"),
+                failing(threeMembers().local(Optional.empty()), "local member ID unknown", MEMBER_GATES),
+                failing(threeMembers().notProbed(2), "peer not probed", UNREACHABLE_GATES),
+                failing(threeMembers().unreachable(2), "peer unreachable", UNREACHABLE_GATES),
+                failing(threeMembers().readFails(2), "linearizable read fails on peer", UNHEALTHY_GATES),
+                failing(threeMembers().reportsLeader(2, NONE), "peer has no leader", "one-leader"),
+                failing(threeMembers().applied(2, 0), "peer reports no applied index", "caught-up"),
+                failing(threeMembers().committed(10).applied(2, 0), "no applied index in a new cluster", "caught-up"),
                 failing(
-                        three().unit(unit(ActiveState.UNKNOWN)),
-                        "the state is a word of a later systemd",
-                        "unit-known"),
-                failing(three().noMemberList(), "the member list is missing", MEMBER_GATES),
-                failing(three().listAge(Duration.ofMillis(1)), "the member list is remembered", "cluster-reachable"),
-                failing(three().local(Optional.empty()), "the local member is unknown", MEMBER_GATES),
-                failing(three().notProbed(2), "another member was not asked", UNREACHABLE_GATES),
-                failing(three().unreachable(2), "another member gave no status", UNREACHABLE_GATES),
-                failing(three().readFails(2), "another member gave no linearizable read", UNHEALTHY_GATES),
-                failing(three().reportsLeader(2, NONE), "another member knows no leader", "one-leader"),
-                failing(three().applied(2, 0), "another member told no applied index", "caught-up"),
-                failing(three().committed(10).applied(2, 0), "so did one of a young cluster", "caught-up"),
-                failing(
-                        three().reportsLeader(2, NONE).reportsLeader(3, NONE),
-                        "no other one knows a leader",
+                        threeMembers().reportsLeader(2, NONE).reportsLeader(3, NONE),
+                        "no peer has a leader",
                         "one-leader"),
-                failing(three().alarmsUnavailable(), "the alarms are missing", "no-alarm"),
-                failing(three().lock(new LockState.Unknown("timed out")), "the lock is unknown", "lock-held"),
+                failing(threeMembers().alarmsUnavailable(), "alarms unavailable", "no-alarm"),
+                failing(threeMembers().lock(new LockState.Unknown("timed out")), "lock state unknown", "lock-held"),
                 failing(
-                        three().record(new RecordState.Unknown("timed out")),
-                        "the disruption record is unknown",
+                        threeMembers().record(new RecordState.Unknown("timed out")),
+                        "disruption record unknown",
                         "no-other-disruption"));
     }
 
@@ -87,110 +84,109 @@ class StopGatesTest extends AbstractGatesTest {
     }
 
     private static Stream<GateCase> clusterCases() {
-        ClusterFixture learnerAsLeader = three().learner(4)
+        ClusterFixture learnerAsLeader = threeMembers()
+                .learner(4)
                 .reportsLeader(2, id(4))
                 .reportsLeader(3, id(4))
                 .reportsLeader(4, id(4));
         return Stream.of(
-                passing(three(), "three healthy members"),
+                passing(threeMembers(), "three healthy members"),
                 passing(ClusterFixture.of(5), "five healthy members"),
-                passing(three().unit(unit(ActiveState.FAILED)), "the unit failed"),
-                failing(three().local(Optional.of(id(9))), "the local member was removed", MEMBER_GATES),
+                passing(threeMembers().unit(unit(ActiveState.FAILED)), "unit failed"),
+                failing(threeMembers().local(Optional.of(id(9))), "local member removed", MEMBER_GATES),
                 failing(
-                        three().inCluster(2, OTHER_CLUSTER),
-                        "another runs in another cluster",
+                        threeMembers().inCluster(2, OTHER_CLUSTER),
+                        "peer in another cluster",
                         "cluster-reachable " + UNHEALTHY_GATES),
                 failing(
-                        three().inCluster(1, OTHER_CLUSTER),
-                        "the local one runs in another cluster",
+                        threeMembers().inCluster(1, OTHER_CLUSTER),
+                        "local member in another cluster",
                         "cluster-reachable"),
                 failing(
-                        three().servedBy(id(9), OTHER_CLUSTER),
-                        "one of another cluster answers here",
+                        threeMembers().servedBy(id(9), OTHER_CLUSTER),
+                        "local endpoint served by another cluster",
                         "cluster-reachable"),
                 failing(
-                        three().unreachable(1).unreachable(2).unreachable(3),
-                        "nobody answers at all",
+                        threeMembers().unreachable(1).unreachable(2).unreachable(3),
+                        "no member responds",
                         "cluster-reachable one-leader " + UNREACHABLE_GATES),
-                failing(three().reportsMemberId(2, id(1)), "two members advertise the same URL", UNHEALTHY_GATES),
-                failing(three().rolledBack(2), "another member went back in time and answers well", UNHEALTHY_GATES),
-                failing(ClusterFixture.of(5).rolledBack(2), "one of five went back in time", "others-healthy"),
-                passing(three().rolledBack(1), "the local member went back in time"),
                 failing(
-                        three().lostWrites("Writes are lost."),
-                        "the cluster has lost writes, and all are well",
+                        threeMembers().reportsMemberId(2, id(1)),
+                        "two members advertise the same URL",
                         UNHEALTHY_GATES),
+                failing(threeMembers().rolledBack(2), "responding peer rolled back", UNHEALTHY_GATES),
+                failing(ClusterFixture.of(5).rolledBack(2), "one of five rolled back", "others-healthy"),
+                passing(threeMembers().rolledBack(1), "local member rolled back"),
+                failing(threeMembers().lostWrites("Writes are lost."), "cluster lost writes", UNHEALTHY_GATES),
                 failing(
-                        three().unstarted(4, false),
-                        "a voter has not joined",
+                        threeMembers().unstarted(4, false),
+                        "unstarted voter",
                         "all-members-started " + UNREACHABLE_GATES),
                 failing(
-                        three().unstarted(4, true),
-                        "a learner was added and has not joined",
+                        threeMembers().unstarted(4, true),
+                        "unstarted learner",
                         "all-members-started no-learner-joining"),
-                failing(three().learner(4), "a learner catches up", "no-learner-joining"),
+                failing(threeMembers().learner(4), "learner catching up", "no-learner-joining"),
+                failing(threeMembers().learner(4).unreachable(4), "unreachable learner", "no-learner-joining"),
+                failing(threeMembers().reportsLearner(2), "peer reports being a learner", "no-learner-joining"),
+                failing(threeMembers().alarm(2, "NOSPACE"), "alarm active", "no-alarm"),
+                failing(threeMembers().alarm(9, "CORRUPT"), "alarm of an unlisted member", "no-alarm"),
+                failing(threeMembers().reportsLeader(3, id(2)), "peers disagree on the leader", "one-leader"),
                 failing(
-                        three().learner(4).unreachable(4),
-                        "a sick learner is no voter's business",
-                        "no-learner-joining"),
-                failing(three().reportsLearner(2), "a member says it is a learner", "no-learner-joining"),
-                failing(three().alarm(2, "NOSPACE"), "an alarm stands", "no-alarm"),
-                failing(three().alarm(9, "CORRUPT"), "an alarm of an unlisted member stands", "no-alarm"),
-                failing(three().reportsLeader(3, id(2)), "the others name two leaders", "one-leader"),
-                failing(
-                        three().reportsLeader(2, id(9)).reportsLeader(3, id(9)),
-                        "the others name a removed leader",
+                        threeMembers().reportsLeader(2, id(9)).reportsLeader(3, id(9)),
+                        "peers report an unlisted leader",
                         "one-leader"),
-                failing(learnerAsLeader, "the others name a learner as leader", "no-learner-joining one-leader"),
-                passing(three().reportsLeader(1, id(2)), "the local member alone names another leader"),
-                passing(three().applied(3, COMMIT_INDEX - 1000), "a voter lags as far as is tolerated"),
-                failing(three().applied(3, COMMIT_INDEX - 1001), "a voter lags further", "caught-up"),
-                passing(three().applied(1, 1), "the local member lags"));
+                failing(learnerAsLeader, "peers report a learner as leader", "no-learner-joining one-leader"),
+                passing(threeMembers().reportsLeader(1, id(2)), "only the local member reports another leader"),
+                passing(threeMembers().applied(3, COMMIT_INDEX - 1000), "voter lag at the limit"),
+                failing(threeMembers().applied(3, COMMIT_INDEX - 1001), "voter lag above the limit", "caught-up"),
+                passing(threeMembers().applied(1, 1), "local member lags"));
     }
 
     private static Stream<GateCase> quorumCases() {
         ClusterFixture oneOfFiveDown = ClusterFixture.of(5).unreachable(2);
         return Stream.of(
-                passing(three().unreachable(1), "a dead local member, carried by the others"),
-                passing(three().readFails(1), "a sick local member, carried by the others"),
-                passing(three().notProbed(1), "a local member that was not asked"),
-                failing(oneOfFiveDown, "one of five is dead: quorum, but no slack", "others-healthy caught-up"),
-                failing(ClusterFixture.of(5).unreachable(2).unreachable(3), "two of five are dead", UNREACHABLE_GATES),
-                passing(ClusterFixture.of(4), "four voters: three carry"),
-                failing(ClusterFixture.of(4).unreachable(2), "four voters, one dead", UNREACHABLE_GATES),
+                passing(threeMembers().unreachable(1), "local member down"),
+                passing(threeMembers().readFails(1), "local member unhealthy"),
+                passing(threeMembers().notProbed(1), "local member not probed"),
+                failing(oneOfFiveDown, "one of five down", "others-healthy caught-up"),
+                failing(ClusterFixture.of(5).unreachable(2).unreachable(3), "two of five down", UNREACHABLE_GATES),
+                passing(ClusterFixture.of(4), "four healthy voters"),
+                failing(ClusterFixture.of(4).unreachable(2), "one of four down", UNREACHABLE_GATES),
                 failing(
-                        three().unreachable(2).learner(4).learner(5),
-                        "learners make no quorum",
+                        threeMembers().unreachable(2).learner(4).learner(5),
+                        "learners do not count toward the quorum",
                         "no-learner-joining " + UNREACHABLE_GATES),
                 failing(
-                        three().unreachable(2).allowOutage(),
-                        "allowing an outage changes nothing with three",
+                        threeMembers().unreachable(2).allowOutage(),
+                        "one of three down, outage accepted",
                         UNREACHABLE_GATES));
     }
 
     private static Stream<GateCase> outageCases() {
-        ClusterFixture localLearner = three().learner(1).reportsLeader(2, id(2)).reportsLeader(3, id(2));
+        ClusterFixture localLearner =
+                threeMembers().learner(1).reportsLeader(2, id(2)).reportsLeader(3, id(2));
         return Stream.of(
-                failing(ClusterFixture.of(1), "a single member", "quorum-without-me"),
-                passing(ClusterFixture.of(1).allowOutage(), "a single member, outage accepted"),
+                failing(ClusterFixture.of(1), "single member", "quorum-without-me"),
+                passing(ClusterFixture.of(1).allowOutage(), "single member, outage accepted"),
                 failing(ClusterFixture.of(2), "two members", "quorum-without-me"),
                 passing(ClusterFixture.of(2).allowOutage(), "two members, outage accepted"),
                 failing(
                         ClusterFixture.of(2).readFails(2).allowOutage(),
-                        "accepted, but the other one is sick",
+                        "two members, outage accepted, peer unhealthy",
                         UNHEALTHY_GATES),
                 failing(
                         ClusterFixture.of(1).unstarted(2, false).allowOutage(),
-                        "two members, outage accepted, but the other one never joined",
+                        "two members, outage accepted, peer unstarted",
                         "all-members-started one-leader " + UNREACHABLE_GATES),
-                failing(localLearner, "the local member is a learner beside two voters", "no-learner-joining"),
+                failing(localLearner, "local learner and two voters", "no-learner-joining"),
                 failing(
                         ClusterFixture.of(1).learner(1).allowOutage(),
-                        "a list without any voter, outage accepted",
+                        "no voters, outage accepted",
                         "quorum-without-me no-learner-joining"),
                 failing(
                         ClusterFixture.of(1).learner(2),
-                        "a single voter and a learner",
+                        "one voter and one learner",
                         "quorum-without-me no-learner-joining"));
     }
 
@@ -200,34 +196,37 @@ class StopGatesTest extends AbstractGatesTest {
         RecordState ownedByOther = new RecordState.OwnedByOther("m2, restart op-2");
         return Stream.of(
                 passing(
-                        three().lock(new LockState.Held(TEN_SECONDS, TEN_SECONDS)),
-                        "the lock is held for exactly long enough"),
+                        threeMembers().lock(new LockState.Held(TEN_SECONDS, TEN_SECONDS)),
+                        "lock valid exactly long enough"),
                 failing(
-                        three().lock(new LockState.Held(TEN_SECONDS.minusMillis(1), TEN_SECONDS)),
-                        "the lock is held a millisecond too short",
+                        threeMembers().lock(new LockState.Held(TEN_SECONDS.minusMillis(1), TEN_SECONDS)),
+                        "lock validity 1 ms too short",
                         "lock-held"),
-                failing(three().lock(expired), "the lock's deadline has passed", "lock-held"),
-                passing(three().lock(new LockState.Free()), "a dry run finds the lock free"),
-                failing(three().lock(new LockState.HeldByOther("m2")), "another operation holds the lock", "lock-held"),
-                passing(three().record(new RecordState.Owned("op-1")), "the record is our own"),
-                failing(three().record(removed), "our own record was taken away", "no-other-disruption"),
-                failing(three().record(ownedByOther), "another member is down on purpose", "no-other-disruption"));
+                failing(threeMembers().lock(expired), "lock expired", "lock-held"),
+                passing(threeMembers().lock(new LockState.Free()), "lock free in a dry run"),
+                failing(
+                        threeMembers().lock(new LockState.HeldByOther("m2")),
+                        "lock held by another operation",
+                        "lock-held"),
+                passing(threeMembers().record(new RecordState.Owned("op-1")), "record owned by this operation"),
+                failing(threeMembers().record(removed), "record removed externally", "no-other-disruption"),
+                failing(threeMembers().record(ownedByOther), "peer down for maintenance", "no-other-disruption"));
     }
 
     private static Stream<GateCase> endpointCases() {
         Optional<ConfiguredMember> renamed = Optional.of(configured("new", Optional.of(id(1))));
         Optional<ConfiguredMember> otherMember = Optional.of(configured("m2", Optional.of(id(1))));
         return Stream.of(
-                passing(three().expectedMember(Optional.empty()), "a dry run is for no member in particular"),
-                passing(three().configured(Optional.empty()), "how etcd is configured is not known"),
-                passing(three().configured(renamed), "etcd was renamed and not restarted since"),
+                passing(threeMembers().expectedMember(Optional.empty()), "dry run without an expected member"),
+                passing(threeMembers().configured(Optional.empty()), "settings unavailable"),
+                passing(threeMembers().configured(renamed), "renamed but not restarted"),
                 failing(
-                        three().expectedMember(Optional.of(id(2))),
-                        "the operation is for another member",
+                        threeMembers().expectedMember(Optional.of(id(2))),
+                        "operation requested for another member",
                         "same-member"),
                 failing(
-                        three().expectedMember(Optional.empty()).configured(otherMember),
-                        "the unit of this node runs another member",
+                        threeMembers().expectedMember(Optional.empty()).configured(otherMember),
+                        "local unit runs another member",
                         "same-member"));
     }
 
@@ -257,7 +256,23 @@ class StopGatesTest extends AbstractGatesTest {
         assertOverridden(soft, allFailing, Set.of());
     }
 
-    /** An operation that has written a record relies on it, so then its absence is a bad sign. */
+    @Test
+    void rootCauses_unreachablePeer_omitCaughtUp() {
+        assertRootCauses(threeMembers().unreachable(3), GateId.OTHERS_HEALTHY, GateId.QUORUM_WITHOUT_ME);
+    }
+
+    @Test
+    void rootCauses_unreachableAndLaggingPeers_keepCaughtUp() {
+        ClusterFixture cluster = ClusterFixture.of(5).unreachable(2).applied(3, COMMIT_INDEX - 1001);
+
+        assertRootCauses(cluster, GateId.OTHERS_HEALTHY, GateId.CAUGHT_UP);
+    }
+
+    @Test
+    void rootCauses_noMemberList_omitMemberGates() {
+        assertRootCauses(threeMembers().noMemberList(), GateId.CLUSTER_REACHABLE);
+    }
+
     @Test
     void expectWrittenBy_missingRecord_returnsRemoved() {
         RecordState owned = new RecordState.Owned("op-1");
@@ -268,48 +283,39 @@ class StopGatesTest extends AbstractGatesTest {
     @Test
     void messages_nameMemberCauseAndNextStep() {
         assertMessages(
-                three().servedBy(id(9), OTHER_CLUSTER),
-                "cluster-reachable",
+                threeMembers().servedBy(id(9), OTHER_CLUSTER),
+                GateId.CLUSTER_REACHABLE,
                 "The local endpoint is served by member 8000000000000009 of cluster bad, but this agent belongs to"
                         + " cluster " + ClusterFixture.CLUSTER_ID.hex() + ", according to /state/members.json.",
                 RollbackDetector.ACCEPT_COMMAND);
         assertMessages(
-                three().configured(Optional.of(configured("m2", Optional.empty()))),
-                "same-member",
-                "The member at the local endpoint is m1 (8000000000000001), but the unit of this node runs m2"
-                        + " (8000000000000002): the gates judge the wrong member.",
+                threeMembers().configured(Optional.of(configured("m2", Optional.empty()))),
+                GateId.SAME_MEMBER,
+                "The member at the local endpoint is m1 (8000000000000001), but the local unit runs m2 (8000000000000002), so the safety checks would apply to the wrong member.",
                 "ETCD_AGENT_ENDPOINT");
         assertMessages(
-                three().unreachable(2),
-                "others-healthy",
+                threeMembers().unreachable(2),
+                GateId.OTHERS_HEALTHY,
                 "m2 (8000000000000002) is unreachable: refused",
-                "read etcd's log: journalctl -u etcd -n 50");
+                "On m2, run: etcd-agentctl diagnose");
         assertMessages(
-                three().rolledBack(2),
-                "others-healthy",
+                threeMembers().rolledBack(2),
+                GateId.OTHERS_HEALTHY,
                 "m2 (8000000000000002) was rolled back",
                 "etcd-agentctl recover");
         assertMessages(
-                three().reportsLeader(2, NONE).reportsLeader(3, NONE),
-                "one-leader",
-                "The others do not agree on a leader: m2 (8000000000000002) names none, m3 (8000000000000003) names"
-                        + " none.");
-        assertMessages(
-                ClusterFixture.of(2).allowOutage(),
-                "quorum-without-me",
-                "the operator accepted that a cluster of 2 has no quorum");
+                threeMembers().reportsLeader(2, NONE).reportsLeader(3, NONE),
+                GateId.ONE_LEADER,
+                "do not agree on a leader: m2 (8000000000000002) reports none, m3 (8000000000000003) reports none.");
+        assertMessages(ClusterFixture.of(2).allowOutage(), GateId.QUORUM_WITHOUT_ME, "The operator accepted an outage");
         assertMessages(
                 ClusterFixture.of(2),
-                "quorum-without-me",
-                "2 of 2 voters needed: there is no quorum until this member is up again.",
+                GateId.QUORUM_WITHOUT_ME,
+                "2 are required. The cluster would be unavailable until this member is up again.",
                 "--allow-outage");
         ClusterFixture twoOfFiveLost = ClusterFixture.of(5).unreachable(2).unreachable(3);
-        assertMessages(twoOfFiveLost, "quorum-without-me", "2 healthy without this member");
-        assertMessages(twoOfFiveLost, "quorum-without-me", "3 of 5 voters needed");
+        assertMessages(twoOfFiveLost, GateId.QUORUM_WITHOUT_ME, "Only 2 healthy voters would remain; 3 are required.");
         assertMessages(
-                three().unit(Optional.empty()),
-                "unit-known",
-                "",
-                "Check the unit on this node: systemctl status etcd-main.service");
+                threeMembers().unit(Optional.empty()), GateId.UNIT_KNOWN, "", "systemctl status etcd-main.service");
     }
 }

@@ -21,6 +21,7 @@ import io.etcdagent.daemon.gates.StopGates;
 import io.etcdagent.daemon.gates.StopGates.LockState;
 import io.etcdagent.daemon.gates.StopGates.RecordState;
 import io.etcdagent.daemon.unit.ManualCommands;
+import io.etcdagent.daemon.unit.UnitException;
 import io.etcdagent.daemon.unit.UnitState;
 import java.net.URI;
 import java.nio.file.Path;
@@ -372,8 +373,9 @@ public final class ClusterFixture {
     }
 
     public HealthObservation observation() {
-        Optional<String> unitFailure =
-                unit.isPresent() ? Optional.empty() : Optional.of("systemctl did not answer within 5 s");
+        Optional<UnitException> unitFailure = unit.isPresent()
+                ? Optional.empty()
+                : Optional.of(new UnitException("systemctl did not answer within 5 s"));
         return new HealthObservation(cluster(), unit, unitFailure, Instant.EPOCH);
     }
 

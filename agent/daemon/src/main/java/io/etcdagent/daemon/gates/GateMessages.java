@@ -1,0 +1,43 @@
+package io.etcdagent.daemon.gates;
+
+import io.etcdagent.daemon.etcd.Member;
+import io.etcdagent.protocol.NextStep;
+import java.util.Collection;
+import java.util.List;
+import java.util.function.Function;
+import java.util.stream.Collectors;
+
+/** Next steps and formatting shared by the gates. Clients print identical steps only once. */
+final class GateMessages {
+
+    static final NextStep CHECK_HEALTH = new NextStep("To check the members", "etcd-agentctl health");
+    static final NextStep DIAGNOSE = new NextStep("To find the cause", "etcd-agentctl diagnose");
+    static final NextStep CHECK_CONFIG = new NextStep("To check the configuration", "etcd-agent --check-config");
+    static final NextStep SHOW_ALARMS = new NextStep("To list the alarms", "etcd-agentctl alarms");
+    static final NextStep SHOW_LOCK = new NextStep("To inspect the restart lock", "etcd-agentctl lock");
+
+    static final String ENDPOINT_STATUS_COMMAND = "etcdctl endpoint status --cluster -w table";
+    static final NextStep AWAIT_ELECTION = new NextStep("Wait for the election, then run", ENDPOINT_STATUS_COMMAND);
+    static final NextStep AWAIT_CATCH_UP = new NextStep("To follow the progress", ENDPOINT_STATUS_COMMAND);
+
+    private GateMessages() {}
+
+    /** Returns a step that runs the command on the hosts of the given members. */
+    static NextStep runOn(List<Member> members, String command) {
+        String hosts = join(members, member -> member.isStarted() ? member.name() : member.label());
+        return new NextStep("On " + hosts + ", run", command);
+    }
+
+    static String labels(List<Member> members) {
+        return join(members, Member::label);
+    }
+
+    static <T> String join(Collection<T> items, Function<T, String> formatter) {
+        return items.stream().map(formatter).collect(Collectors.joining(", "));
+    }
+
+    /** Joins sentences that have no final period. */
+    static String sentences(List<String> sentences) {
+        return String.join(". ", sentences) + ".";
+    }
+}
