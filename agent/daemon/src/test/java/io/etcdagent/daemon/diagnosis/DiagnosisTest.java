@@ -165,7 +165,7 @@ final class DiagnosisTest {
     }
 
     @ParameterizedTest
-    @EnumSource(names = {"EMPTY", "MISSING", "HOLDS_FILES"})
+    @EnumSource(names = {"EMPTY", "MISSING", "NOT_EMPTY"})
     void diagnose_wipedMember_neverSuggestsStart(DirectoryState state) {
         for (boolean quorum : List.of(true, false)) {
             for (EvidenceFixture fixture : List.of(

@@ -131,7 +131,7 @@ final class RestartIT {
     void onceSomebodyHasTakenTheRecordAwayNothingIsStopped() throws Exception {
         beside.put("arm", () -> new Etcdctl(etcd).run("del", KEYS.disruption()));
 
-        assertGivenUp(restart(), "somebody removed it");
+        assertGivenUp(restart(), "was removed, so other members");
     }
 
     private void assertGivenUp(OperationView ended, String words) {
