@@ -3,7 +3,7 @@ package io.etcdagent.daemon.diagnosis;
 import static io.etcdagent.daemon.diagnosis.ExpectedOutcome.exits;
 import static io.etcdagent.daemon.diagnosis.ExpectedOutcome.keepsRunning;
 
-import io.etcdagent.daemon.diagnosis.ClusterFixture.ClusterKind;
+import io.etcdagent.daemon.diagnosis.FaultyCluster.ClusterKind;
 import io.etcdagent.testkit.TestCertificates;
 import io.etcdagent.testkit.TestCertificates.IssuedCertificate;
 import java.nio.file.Path;
@@ -36,7 +36,7 @@ final class CertificateScenarios {
                         exits(1, "no such file or directory").diagnosedAs("tls-files")));
     }
 
-    private static void useExpiredCertificate(ClusterFixture cluster) {
+    private static void useExpiredCertificate(FaultyCluster cluster) {
         FaultyMember member = cluster.faultyMember();
         IssuedCertificate expired = cluster.cluster()
                 .certificates()
@@ -50,7 +50,7 @@ final class CertificateScenarios {
         member.start();
     }
 
-    private static void trustWrongCa(ClusterFixture cluster) {
+    private static void trustWrongCa(FaultyCluster cluster) {
         Path wrongCa = TestCertificates.create(
                         cluster.faultyMember().stateDirectory().resolve("foreign"))
                 .ca();
@@ -59,7 +59,7 @@ final class CertificateScenarios {
         cluster.faultyMember().start();
     }
 
-    private static void useMissingCertificate(ClusterFixture cluster) {
+    private static void useMissingCertificate(FaultyCluster cluster) {
         cluster.faultyMember()
                 .set(
                         "peer-cert-file",

@@ -4,7 +4,7 @@ import static io.etcdagent.daemon.diagnosis.ExpectedOutcome.exits;
 import static io.etcdagent.daemon.diagnosis.ExpectedOutcome.keepsRunning;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 
-import io.etcdagent.daemon.diagnosis.ClusterFixture.ClusterKind;
+import io.etcdagent.daemon.diagnosis.FaultyCluster.ClusterKind;
 import io.etcdagent.testkit.Await;
 import java.io.IOException;
 import java.nio.ByteBuffer;
@@ -109,7 +109,7 @@ final class DiskScenarios {
                         .asDestructive());
     }
 
-    private static void rollBack(ClusterFixture cluster) {
+    private static void rollBack(FaultyCluster cluster) {
         FaultyMember member = cluster.faultyMember();
         Path original = member.copyData();
         member.start();
@@ -122,12 +122,12 @@ final class DiskScenarios {
         member.start();
     }
 
-    private static void wipeAsExisting(ClusterFixture cluster) {
+    private static void wipeAsExisting(FaultyCluster cluster) {
         cluster.faultyMember().set("initial-cluster-state", "existing");
         wipe(cluster);
     }
 
-    private static void wipe(ClusterFixture cluster) {
+    private static void wipe(FaultyCluster cluster) {
         cluster.faultyMember().backUpData();
         cluster.faultyMember().deleteData();
         cluster.faultyMember().start();
@@ -138,14 +138,14 @@ final class DiskScenarios {
         void apply(Path file) throws IOException;
     }
 
-    private static void corruptSegment(ClusterFixture cluster, FileMutation mutation) throws IOException {
+    private static void corruptSegment(FaultyCluster cluster, FileMutation mutation) throws IOException {
         FaultyMember member = prepareWithWrites(cluster);
         List<Path> segments = member.segments();
         mutation.apply(segments.get(segments.size() - 1));
         member.start();
     }
 
-    private static void overwriteDatabase(ClusterFixture cluster) throws IOException {
+    private static void overwriteDatabase(FaultyCluster cluster) throws IOException {
         FaultyMember member = prepareWithWrites(cluster);
         byte[] garbage = new byte[10 * PAGE_SIZE];
         Arrays.fill(garbage, (byte) 'x');
@@ -154,7 +154,7 @@ final class DiskScenarios {
     }
 
     /** Shortens a key in the bucket of revisions. bbolt does not notice that, but etcd panics when it loads them. */
-    private static void shortenRevision(ClusterFixture cluster) throws IOException {
+    private static void shortenRevision(FaultyCluster cluster) throws IOException {
         FaultyMember member = prepareWithWrites(cluster);
         ByteBuffer file =
                 ByteBuffer.wrap(Files.readAllBytes(member.databaseFile())).order(ByteOrder.LITTLE_ENDIAN);
@@ -179,7 +179,7 @@ final class DiskScenarios {
     }
 
     /** The member, which is down. Its log has writes that the cluster has committed, and its data is kept. */
-    private static FaultyMember prepareWithWrites(ClusterFixture cluster) {
+    private static FaultyMember prepareWithWrites(FaultyCluster cluster) {
         FaultyMember member = cluster.faultyMember();
         member.start();
         member.awaitHealthy();
@@ -191,21 +191,21 @@ final class DiskScenarios {
     }
 
     /** The rest of the log begins after the entries that are needed. */
-    private static void removeFirstSegment(ClusterFixture cluster) throws IOException {
+    private static void removeFirstSegment(FaultyCluster cluster) throws IOException {
         FaultyMember member = prepareWithWrites(cluster);
         Path segment = member.segments().get(0);
         Files.move(segment, segment.resolveSibling("0000000000000001-00000000000fffff.wal"));
         member.start();
     }
 
-    private static void deleteDatabase(ClusterFixture cluster) throws IOException {
+    private static void deleteDatabase(FaultyCluster cluster) throws IOException {
         FaultyMember member = prepareWithSnapshot(cluster);
         Files.delete(member.databaseFile());
         member.start();
     }
 
     /** The member, which is down. It has a snapshot that was taken after many writes, and its data is kept. */
-    private static FaultyMember prepareWithSnapshot(ClusterFixture cluster) {
+    private static FaultyMember prepareWithSnapshot(FaultyCluster cluster) {
         FaultyMember member = cluster.faultyMember();
         member.start();
         member.awaitHealthy();
@@ -218,7 +218,7 @@ final class DiskScenarios {
         return member;
     }
 
-    private static void makeDataUnreadable(ClusterFixture cluster) throws IOException {
+    private static void makeDataUnreadable(FaultyCluster cluster) throws IOException {
         FaultyMember member = cluster.faultyMember();
         Set<PosixFilePermission> original = Files.getPosixFilePermissions(member.dataDirectory());
         member.closeOnReset(() -> Files.setPosixFilePermissions(member.dataDirectory(), original));
@@ -227,19 +227,19 @@ final class DiskScenarios {
         member.start();
     }
 
-    private static void exceedQuota(ClusterFixture cluster) {
+    private static void exceedQuota(FaultyCluster cluster) {
         cluster.faultyMember().set("quota-backend-bytes", Integer.toString(PAGE_SIZE));
         cluster.faultyMember().start();
         cluster.faultyMember().awaitHealthy();
         cluster.write("/too-much", VALUE);
     }
 
-    private static void tamperAndCheckAtStart(ClusterFixture cluster) throws IOException {
+    private static void tamperAndCheckAtStart(FaultyCluster cluster) throws IOException {
         cluster.faultyMember().set("experimental-initial-corrupt-check", "true");
         tamper(cluster);
     }
 
-    private static void tamperAndAwaitAlarm(ClusterFixture cluster) throws IOException {
+    private static void tamperAndAwaitAlarm(FaultyCluster cluster) throws IOException {
         tamper(cluster);
         Await.until(
                 "the leader has compared",
@@ -250,7 +250,7 @@ final class DiskScenarios {
         assertThrows(AssertionError.class, () -> cluster.write("/refused", ""));
     }
 
-    private static void tamper(ClusterFixture cluster) throws IOException {
+    private static void tamper(FaultyCluster cluster) throws IOException {
         FaultyMember member = prepareWithSnapshot(cluster);
         byte[] database = Files.readAllBytes(member.databaseFile());
         String text = new String(database, StandardCharsets.ISO_8859_1);

@@ -1,6 +1,6 @@
 package io.etcdagent.daemon.diagnosis;
 
-import io.etcdagent.daemon.diagnosis.ClusterFixture.ClusterKind;
+import io.etcdagent.daemon.diagnosis.FaultyCluster.ClusterKind;
 import java.util.Comparator;
 import java.util.List;
 import java.util.stream.Stream;
@@ -18,7 +18,7 @@ record FailureScenario(String name, ClusterKind kind, boolean destructive, Fault
 
     /** How the member is broken. */
     interface Fault {
-        void inject(ClusterFixture cluster) throws Exception;
+        void inject(FaultyCluster cluster) throws Exception;
     }
 
     /** On a cluster without special settings. */

@@ -63,7 +63,7 @@ final class MembershipScenarios {
     }
 
     /** Removes the member. etcd refuses this until the remaining members have been connected for five seconds. */
-    private static void remove(ClusterFixture cluster) {
+    private static void remove(FaultyCluster cluster) {
         String id = cluster.faultyMemberId();
         Await.until("the member is removed", TIMEOUT, () -> {
             // The answer may have been lost with a leader.
@@ -75,7 +75,7 @@ final class MembershipScenarios {
         cluster.faultyMember().start();
     }
 
-    private static void omitMemberFromInitialCluster(ClusterFixture cluster) {
+    private static void omitMemberFromInitialCluster(FaultyCluster cluster) {
         FaultyMember member = prepareToJoin(cluster);
         EtcdProcess peer = cluster.healthyMember();
         member.set(
@@ -84,7 +84,7 @@ final class MembershipScenarios {
         member.start();
     }
 
-    private static void changePeerUrl(ClusterFixture cluster) {
+    private static void changePeerUrl(FaultyCluster cluster) {
         FaultyMember member = prepareToJoin(cluster);
         String oldUrl = member.member().peerUrl().toString();
         String newUrl = withAlternatePort(member.member().peerUrl());
@@ -94,13 +94,13 @@ final class MembershipScenarios {
         member.start();
     }
 
-    private static void changeName(ClusterFixture cluster) {
+    private static void changeName(FaultyCluster cluster) {
         FaultyMember member = prepareToJoin(cluster);
         member.set("name", "stranger");
         member.start();
     }
 
-    private static void advertiseUnlistedUrl(ClusterFixture cluster) {
+    private static void advertiseUnlistedUrl(FaultyCluster cluster) {
         FaultyMember member = prepareToJoin(cluster);
         // With an existing cluster, etcd asks for its members and ignores this setting.
         member.set("initial-cluster-state", "new");
@@ -109,7 +109,7 @@ final class MembershipScenarios {
         member.start();
     }
 
-    private static void bootstrapOtherCluster(ClusterFixture cluster) {
+    private static void bootstrapOtherCluster(FaultyCluster cluster) {
         FaultyMember member = cluster.faultyMember();
         member.backUpData();
         member.deleteData();
@@ -117,7 +117,7 @@ final class MembershipScenarios {
         member.start();
     }
 
-    private static void usePeerData(ClusterFixture cluster) {
+    private static void usePeerData(FaultyCluster cluster) {
         EtcdProcess owner = cluster.healthyMembers().stream()
                 .filter(member -> member != cluster.healthyMember())
                 .findFirst()
@@ -133,7 +133,7 @@ final class MembershipScenarios {
     }
 
     /** The member, which is down, has no data, and is to join an existing cluster. */
-    private static FaultyMember prepareToJoin(ClusterFixture cluster) {
+    private static FaultyMember prepareToJoin(FaultyCluster cluster) {
         FaultyMember member = cluster.faultyMember();
         member.backUpData();
         member.deleteData();

@@ -25,14 +25,14 @@ final class NetworkScenarios {
                                 .diagnosedAs("bootstrap-peers-unreachable")));
     }
 
-    private static void stopOnePeer(ClusterFixture cluster) {
+    private static void stopOnePeer(FaultyCluster cluster) {
         cluster.healthyMembers().stream()
                 .filter(member -> member != cluster.healthyMember())
                 .forEach(EtcdProcess::stop);
         cluster.faultyMember().start();
     }
 
-    private static void joinWithAllPeersDown(ClusterFixture cluster) {
+    private static void joinWithAllPeersDown(FaultyCluster cluster) {
         cluster.healthyMembers().forEach(EtcdProcess::stop);
         cluster.faultyMember().backUpData();
         cluster.faultyMember().deleteData();

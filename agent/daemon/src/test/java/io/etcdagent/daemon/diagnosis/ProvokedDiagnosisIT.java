@@ -44,7 +44,7 @@ final class ProvokedDiagnosisIT {
             "unknown-flag",
             "wal-bit-flipped");
 
-    private @Nullable ClusterFixture cluster;
+    private @Nullable FaultyCluster cluster;
 
     @TestFactory
     Stream<DynamicTest> diagnose_commonFailures_namesCause() {
@@ -64,7 +64,7 @@ final class ProvokedDiagnosisIT {
     }
 
     private void runScenario(FailureScenario scenario) throws Exception {
-        ClusterFixture fixture = acquireCluster(scenario);
+        FaultyCluster fixture = acquireCluster(scenario);
         ExpectedOutcome outcome = scenario.outcome();
         try {
             scenario.fault().inject(fixture);
@@ -79,7 +79,7 @@ final class ProvokedDiagnosisIT {
     }
 
     /** Whether the next provocation can use the same cluster. */
-    private static boolean tryReset(ClusterFixture cluster) {
+    private static boolean tryReset(FaultyCluster cluster) {
         try {
             cluster.reset();
             return true;
@@ -127,15 +127,15 @@ final class ProvokedDiagnosisIT {
         }
     }
 
-    private ClusterFixture acquireCluster(FailureScenario scenario) {
-        ClusterFixture current = cluster;
+    private FaultyCluster acquireCluster(FailureScenario scenario) {
+        FaultyCluster current = cluster;
         if (current != null && current.kind() == scenario.kind()) {
             return current;
         }
         if (current != null) {
             current.close();
         }
-        ClusterFixture next = ClusterFixture.start(scenario.kind());
+        FaultyCluster next = FaultyCluster.start(scenario.kind());
         cluster = next;
         return next;
     }

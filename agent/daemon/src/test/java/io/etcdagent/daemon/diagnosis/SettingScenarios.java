@@ -46,7 +46,7 @@ final class SettingScenarios {
                                 .diagnosedAs("settings-rejected")));
     }
 
-    private static void occupyPeerPort(ClusterFixture cluster) throws IOException {
+    private static void occupyPeerPort(FaultyCluster cluster) throws IOException {
         URI url = cluster.faultyMember().member().peerUrl();
         ServerSocket socket = new ServerSocket();
         socket.bind(new InetSocketAddress(url.getHost(), url.getPort()));
@@ -55,22 +55,22 @@ final class SettingScenarios {
     }
 
     /** Listens at an address that is reserved for documentation. */
-    private static void listenOnUnassignedAddress(ClusterFixture cluster) {
+    private static void listenOnUnassignedAddress(FaultyCluster cluster) {
         cluster.faultyMember().set("listen-peer-urls", "http://192.0.2.7:2380");
         cluster.faultyMember().start();
     }
 
-    private static void addUnknownFlag(ClusterFixture cluster) {
+    private static void addUnknownFlag(FaultyCluster cluster) {
         cluster.faultyMember().addFlag("--no-longer-known=true");
         cluster.faultyMember().start();
     }
 
-    private static void setMalformedValue(ClusterFixture cluster) {
+    private static void setMalformedValue(FaultyCluster cluster) {
         cluster.faultyMember().set("heartbeat-interval", "soon");
         cluster.faultyMember().start();
     }
 
-    private static void listenWithHttps(ClusterFixture cluster) {
+    private static void listenWithHttps(FaultyCluster cluster) {
         FaultyMember member = cluster.faultyMember();
         member.set("listen-peer-urls", member.setting("listen-peer-urls").replace("http:", "https:"));
         member.start();

@@ -28,7 +28,7 @@ import java.util.Optional;
  * A cluster of three real members, one of which is to be broken, with all parts of an agent that diagnoses it. Between
  * two provocations, this member is down and its data is good.
  */
-final class ClusterFixture implements AutoCloseable {
+final class FaultyCluster implements AutoCloseable {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(30);
     private static final int CLUSTER_SIZE = 3;
@@ -50,7 +50,7 @@ final class ClusterFixture implements AutoCloseable {
     private final NodeIdentity identity;
     private final TestObserver observer;
 
-    private ClusterFixture(ClusterKind kind, LocalCluster cluster) {
+    private FaultyCluster(ClusterKind kind, LocalCluster cluster) {
         this.kind = kind;
         this.cluster = cluster;
         this.connections = kind == ClusterKind.TLS ? TestConnections.tls(cluster) : TestConnections.plain();
@@ -72,7 +72,7 @@ final class ClusterFixture implements AutoCloseable {
         faultyMember.stop();
     }
 
-    static ClusterFixture start(ClusterKind kind) {
+    static FaultyCluster start(ClusterKind kind) {
         LocalCluster cluster = switch (kind) {
             case PLAIN -> LocalCluster.plain(CLUSTER_SIZE);
             case TLS -> LocalCluster.tls(CLUSTER_SIZE);
@@ -81,7 +81,7 @@ final class ClusterFixture implements AutoCloseable {
                         CLUSTER_SIZE, List.of("--snapshot-count=20", "--experimental-corrupt-check-time=1s"));
         };
         try {
-            return new ClusterFixture(kind, cluster);
+            return new FaultyCluster(kind, cluster);
         } catch (RuntimeException | AssertionError e) {
             cluster.close();
             throw e;
