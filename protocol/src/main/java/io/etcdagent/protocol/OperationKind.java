@@ -1,50 +1,47 @@
 package io.etcdagent.protocol;
 
-/** The kinds of operations on the member of this node. */
+/** The operations that an agent can run on its local member. */
 public enum OperationKind implements WireEnum {
-    /** Stop etcd, start it again, wait until it has caught up. */
+    /** Stops etcd, starts it and waits until it has caught up. */
     RESTART,
 
-    /** Stop etcd and keep it down until a start. The disruption record stays meanwhile. */
+    /** Stops etcd and keeps it down, retaining the disruption record until the next start. */
     STOP,
 
-    /** Start etcd after a stop, wait until it has caught up. */
+    /** Starts etcd after a stop and waits until it has caught up. */
     START,
 
-    /** Let other tools reboot the host. The disruption record stays until it has rebooted, or until a start. */
+    /** Allows another tool to reboot the host, retaining the disruption record until the reboot or the next start. */
     REBOOT_LOCK,
 
-    /** Rewrite the backend file without its free pages. etcd keeps running, but does not answer meanwhile. */
+    /** Rewrites the database file without its free pages. etcd keeps running but does not respond. */
     DEFRAGMENT,
 
-    /** Replace this node's member, whose data cannot be used, by a new one that copies the data of the others. */
+    /** Replaces the failed local member with a new one that replicates its data from the others. */
     RECOVER,
 
-    /**
-     * Make a new cluster with this node as its only member, from its own data or a backup, when the quorum is lost for
-     * good.
-     */
+    /** Creates a new single-member cluster from the local data or a backup after a permanent loss of quorum. */
     REBUILD,
 
-    /** Clear the alarm NOSPACE: compact, defragment one member after the other, disarm. */
+    /** Clears the NOSPACE alarm by compacting, defragmenting each member in turn and disarming the alarm. */
     CLEAR_ALARM;
 
-    /** Whether its effect lasts until a start ends it. */
+    /** Returns whether the operation remains in effect until a start ends it. */
     public boolean lastsUntilStart() {
         return this == STOP || this == REBOOT_LOCK;
     }
 
-    /** Whether it never stops etcd. If etcd is down meanwhile, the agent did not stop it. */
+    /** Returns whether the operation never stops etcd, so that any downtime during it has another cause. */
     public boolean leavesEtcdRunning() {
         return this == DEFRAGMENT || this == CLEAR_ALARM;
     }
 
-    /** Whether this node has a new member afterwards. The old one may be dead, and its id need not be known. */
+    /** Returns whether the operation creates a new local member. The old member may be down and its ID unknown. */
     public boolean makesNewMember() {
         return this == RECOVER || this == REBUILD;
     }
 
-    /** Returns the name with which a sentence about the operation begins. */
+    /** Returns the capitalized name for use in messages. */
     public String displayName() {
         return switch (this) {
             case RESTART -> "Restart";

@@ -1,9 +1,6 @@
 package io.etcdagent.protocol;
 
-/**
- * The phases of an operation in their order. No kind of operation has all of them. What a phase means for etcd depends
- * on the kind: see {@link OperationKind}.
- */
+/** The phases of an operation. Each {@link OperationKind} uses a subset of them. */
 public enum Phase implements WireEnum {
     /** Wait for the restart lock. */
     QUEUE,
@@ -11,19 +8,19 @@ public enum Phase implements WireEnum {
     /** Check the stop gates. */
     CHECK,
 
-    /** Make another member the leader. */
+    /** Transfer leadership to another member. */
     MOVE_LEADER,
 
-    /** In a recovery only: take a snapshot of a healthy member and verify it. */
+    /** Take and verify a snapshot of a healthy member (recovery only). */
     SNAPSHOT,
 
-    /** Write the disruption record into etcd. */
+    /** Write the disruption record to etcd. */
     RECORD,
 
-    /** To clear NOSPACE only: have etcd delete old revisions. */
+    /** Compact old revisions (NOSPACE cleanup only). */
     COMPACT,
 
-    /** Have etcd rewrite its backend file. etcd is not stopped for it, so the phases from arm to start are left out. */
+    /** Defragment the database. This replaces the phases from {@link #ARM_TIMER} to {@link #START}. */
     DEFRAGMENT,
 
     /** Arm the rescue timer, which starts etcd if the agent dies. */
@@ -32,33 +29,33 @@ public enum Phase implements WireEnum {
     /** Stop etcd. */
     STOP,
 
-    /** Run the operator's own step while etcd is down. */
+    /** Run the hook while etcd is down. */
     HOOK,
 
-    /** In a recovery only: remove the dead member from the cluster. */
+    /** Remove the failed member from the cluster (recovery only). */
     REMOVE,
 
-    /** In a recovery or a rebuild only: move the old data aside. */
+    /** Move the old data aside (recovery and rebuild only). */
     MOVE_ASIDE,
 
-    /** In a recovery only: add this node to the cluster as a new member. */
+    /** Add this node to the cluster as a new member (recovery only). */
     ADD,
 
     /** Start etcd. */
     START,
 
-    /** In a recovery only: wait until the new member has applied what the leader had committed. */
+    /** Wait until the new member has caught up with the leader's commit index (recovery only). */
     CATCH_UP,
 
-    /** In a recovery only: make the new member a voter. */
+    /** Promote the new member to a voter (recovery only). */
     PROMOTE,
 
     /** Wait for the start gates. */
     VERIFY,
 
-    /** In a recovery only: compare the new member's data with that of another one. */
+    /** Compare the new member's data with another member's (recovery only). */
     COMPARE,
 
-    /** Remove the rescue timer, the disruption record and the restart lock. To clear NOSPACE: disarm the alarms. */
+    /** Remove the rescue timer, the disruption record and the restart lock. A NOSPACE cleanup disarms the alarms. */
     CLEANUP
 }

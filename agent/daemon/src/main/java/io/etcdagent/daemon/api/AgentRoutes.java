@@ -187,10 +187,10 @@ public final class AgentRoutes {
         if (report.verdict() == Verdict.UNAVAILABLE) {
             String reasons = Stream.concat(node.reasons().stream(), report.cluster().reasons().stream())
                     .distinct()
-                    .collect(Collectors.joining("; "));
+                    .collect(Collectors.joining(" "));
             throw ProblemType.NOT_READY.toException("Member " + node.memberName() + " is "
                     + node.verdict().wireName() + " and the cluster is "
-                    + report.cluster().verdict().wireName() + ": " + reasons);
+                    + report.cluster().verdict().wireName() + ". " + reasons);
         }
         return "ok\n";
     }

@@ -149,8 +149,8 @@ final class RequestParser {
     private static void checkHook(@Nullable String hook) throws ApiException {
         require(
                 hook == null || HOOK_NAME.matcher(hook).matches(),
-                "\"hook\" must name a file in /etc/etcd-agent/hooks.d. Names consist of lowercase letters, digits, dots, underscores"
-                        + " and hyphens, and start with a letter or a digit.");
+                "\"hook\" must name a file in /etc/etcd-agent/hooks.d. Names consist of lowercase letters, digits,"
+                        + " dots, underscores and hyphens, and start with a letter or a digit.");
     }
 
     private static void checkSettle(@Nullable Double seconds) throws ApiException {

@@ -176,7 +176,7 @@ public final class DataReader {
         scan(
                 range,
                 output,
-                (keys, lines) -> keys.scan((key, hasValue) -> lines.writeKey(key, hasValue, query.valueBytes())));
+                (scanner, lines) -> scanner.scan((key, hasValue) -> lines.writeKey(key, hasValue, query.valueBytes())));
     }
 
     void key(KeyQuery query, Output output) throws EtcdException, ClientDisconnectedException, TooManyReadsException {
@@ -184,15 +184,15 @@ public final class DataReader {
         scan(
                 request,
                 output,
-                (keys, lines) -> keys.scan((key, hasValue) -> lines.writeKey(key, hasValue, query.valueBytes())));
+                (scanner, lines) -> scanner.scan((key, hasValue) -> lines.writeKey(key, hasValue, query.valueBytes())));
     }
 
     /** Writes the tables largest first, each followed by its children. */
     void tables(TablesQuery query, Output output)
             throws EtcdException, ClientDisconnectedException, TooManyReadsException {
-        scan(prefixRange(query.prefix(), query.revision(), query.stale(), false), output, (keys, lines) -> {
+        scan(prefixRange(query.prefix(), query.revision(), query.stale(), false), output, (scanner, lines) -> {
             PrefixSizes prefixSizes = new PrefixSizes(query.prefix(), query.depth(), MAX_TABLES_BYTES);
-            keys.scan((key, hasValue) -> prefixSizes.add(
+            scanner.scan((key, hasValue) -> prefixSizes.add(
                     key.key(), (long) key.key().length + key.value().size(), key.modRevision()));
             List<PrefixSizes.Size> tables = prefixSizes.finish();
             for (PrefixSizes.Size table : tables) {
@@ -215,10 +215,10 @@ public final class DataReader {
                     FIRST_PAGE_TIMEOUT,
                     (member, timeout) -> member.changes(query.prefix(), query.revision(), timeout))) {
                 output.onDisconnect(changes::close);
-                WatchStream.WatchHeader created = changes.header();
+                WatchStream.WatchHeader header = changes.header();
                 JsonLinesWriter lines = new JsonLinesWriter(output);
                 lines.writeHeader(new InspectHeader(
-                        created.cluster().hex(), created.member().hex(), created.revision(), false));
+                        header.cluster().hex(), header.member().hex(), header.revision(), false));
                 while (true) {
                     write(changes.next(), query.valueBytes(), lines);
                 }
@@ -227,7 +227,7 @@ public final class DataReader {
     }
 
     /**
-     * Writes one page of changes. A separate method, so that the page can be garbage collected while {@code watch}
+     * Writes one batch of changes. A separate method, so that the batch can be garbage collected while {@code watch}
      * waits for the next one.
      */
     private static void write(WatchBatch changes, int valueBytes, JsonLinesWriter lines)

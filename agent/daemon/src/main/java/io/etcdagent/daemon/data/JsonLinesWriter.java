@@ -70,7 +70,7 @@ final class JsonLinesWriter {
         endLine();
     }
 
-    /** Writes the current event of a page. */
+    /** Writes the current event of a batch. */
     void writeEvent(WatchBatch changes, int valueBytes) throws ClientDisconnectedException {
         EventKind kind = changes.isDelete() ? EventKind.DELETE : EventKind.PUT;
         writeAscii("{\"event\":{\"kind\":\"" + kind.wireName() + "\",\"key\":");

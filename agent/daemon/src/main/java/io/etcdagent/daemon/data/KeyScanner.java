@@ -37,7 +37,7 @@ final class KeyScanner {
          *
          * @param hasValue false if values were not requested, or if the key and value exceed the maximum page size
          */
-        void visit(KeyEntry visit, boolean hasValue) throws ClientDisconnectedException;
+        void visit(KeyEntry key, boolean hasValue) throws ClientDisconnectedException;
     }
 
     private final EtcdConnection member;

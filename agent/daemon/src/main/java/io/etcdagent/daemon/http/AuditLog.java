@@ -50,7 +50,7 @@ public final class AuditLog {
     /** Logs a data read before it starts. */
     void recordRead(Request request) {
         if (shouldLog(request.caller())) {
-            log.info("{} {} -> reads data", describeCaller(request.caller()), describeRequest(request));
+            log.info("{} {} -> data read", describeCaller(request.caller()), describeRequest(request));
         }
     }
 

@@ -62,9 +62,9 @@ public final class HttpServer implements AutoCloseable {
     /**
      * The router and the executors that handle requests.
      *
-     * @param operatorPool handles requests from operatorPool. Rejected requests fail with {@link ProblemType#BUSY}
+     * @param operatorPool handles requests from operators. Rejected requests fail with {@link ProblemType#BUSY}
      * @param observerPool handles requests from all other callers, so that they cannot delay operators
-     * @param streamPool writes streamed bodies and subscribes to events.     {@link Limits} bounds its concurrency
+     * @param streamPool writes streamed bodies and subscribes to events. {@link Limits} bounds its concurrency
      */
     record Service(Router router, Executor operatorPool, Executor observerPool, Executor streamPool) {
 

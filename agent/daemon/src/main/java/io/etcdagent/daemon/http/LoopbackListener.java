@@ -69,7 +69,8 @@ public final class LoopbackListener implements AutoCloseable {
                 .awaitUninterruptibly();
         if (!bindFuture.isSuccess()) {
             log.warn(
-                    "Cannot open the metrics port {}: {}. /metrics is still available on the other listeners. To find the process using the port: ss -ltnp 'sport = :{}'; then: systemctl restart etcd-agent",
+                    "Cannot open the metrics port {}: {}. /metrics is still available on the other listeners. To find"
+                            + " the process using the port: ss -ltnp 'sport = :{}'; then: systemctl restart etcd-agent",
                     NetUtil.toSocketAddressString(address),
                     bindFuture.cause().getMessage(),
                     address.getPort());

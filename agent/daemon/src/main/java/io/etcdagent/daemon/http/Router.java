@@ -124,8 +124,8 @@ public final class Router {
         }
         String id = HexFormat.of().toHexDigits(random.nextInt());
         log.error("Internal error {} while handling {} {}", id, request.method(), request.target(), failure);
-        return ProblemType.INTERNAL_ERROR.toProblem("This is a bug in the agent. To see the details of error ID " + id
-                + ": journalctl -u etcd-agent | grep -A 30 " + id);
+        return ProblemType.INTERNAL_ERROR.toProblem("Internal error (ID " + id
+                + "). This is a bug in the agent. For details: journalctl -u etcd-agent | grep -A 30 " + id);
     }
 
     /** Writes the audit line first, so that no response is sent without one. */
@@ -156,7 +156,7 @@ public final class Router {
             throw ProblemType.NOT_FOUND.toException("Unknown path. See GET /openapi.yaml for the available routes.");
         }
         String allow = String.join(", ", allowed);
-        return document(ProblemType.METHOD_NOT_ALLOWED.toProblem("Allowed methods: " + allow + '.'))
+        return document(ProblemType.METHOD_NOT_ALLOWED.toProblem("Method not allowed. Allowed methods: " + allow + '.'))
                 .withHeader("Allow", allow);
     }
 

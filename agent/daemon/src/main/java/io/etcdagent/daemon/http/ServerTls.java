@@ -21,7 +21,7 @@ import javax.net.ssl.X509TrustManager;
 
 /**
  * The TLS configuration built from one version of the listener's files. It uses the JDK provider, allows TLS 1.2 and
- * 1.3 withAEAD ciphers andECDHE, and requires a client certificate.
+ * 1.3 with AEAD ciphers and ECDHE, and requires a client certificate.
  */
 record ServerTls(SslContext context, X509TrustManager trustManager) {
 

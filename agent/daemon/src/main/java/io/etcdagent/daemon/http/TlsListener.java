@@ -55,7 +55,8 @@ public final class TlsListener implements AutoCloseable {
     private static final Logger log = LoggerFactory.getLogger(TlsListener.class);
 
     private static final String FORBIDDEN_HINT =
-            "Roles are assigned by ETCD_AGENT_REMOTE_OBSERVE, _INSPECT and _OPERATE in /etc/default/etcd-agent on the agent's host.";
+            "Roles are assigned by ETCD_AGENT_REMOTE_OBSERVE, _INSPECT and _OPERATE in /etc/default/etcd-agent on the"
+                    + " agent's host.";
     private static final int WORKER_THREADS = 2;
     private static final Duration POLL_INTERVAL = Duration.ofMillis(500);
 
@@ -212,7 +213,7 @@ public final class TlsListener implements AutoCloseable {
         String error = "The TLS listener cannot bind to " + address + ": "
                 + bindFuture.cause().getMessage()
                 + ". The agent keeps retrying. To find the process using the port: ss -ltnp 'sport = :"
-                + settings.address().getPort() + "'.";
+                + settings.address().getPort() + "'";
         if (!error.equals(bindError)) {
             bindError = error;
             log.warn("{}", error);

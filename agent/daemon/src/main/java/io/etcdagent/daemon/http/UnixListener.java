@@ -189,7 +189,8 @@ public final class UnixListener implements AutoCloseable {
             log.debug("Group {} does not exist", GROUP);
         } catch (IOException e) {
             log.warn(
-                    "Cannot assign the control socket to group {}, so only root and the agent's user and group can connect: {}",
+                    "Cannot assign the control socket to group {}, so only root and the agent's user and group can"
+                            + " connect: {}",
                     GROUP,
                     e.getMessage());
         }

@@ -75,7 +75,7 @@ class AuditLogTest {
         assertLastLineContains("uid=7 pid=1 role=observe GET /v1/keys?prefix=x  -> 403");
 
         router.handle(getKeys(caller("uid=7", 1, Role.INSPECT)));
-        assertLastLineContains("uid=7 pid=1 role=inspect GET /v1/keys?prefix=x -> reads data");
+        assertLastLineContains("uid=7 pid=1 role=inspect GET /v1/keys?prefix=x -> data read");
         assertEquals(2, log.lines().size(), log.lines()::toString);
     }
 
