@@ -27,7 +27,7 @@ public enum OperationKind implements WireEnum {
     CLEAR_ALARM;
 
     /** Returns whether the operation remains in effect until a start ends it. */
-    public boolean lastsUntilStart() {
+    public boolean needsExplicitStart() {
         return this == STOP || this == REBOOT_LOCK;
     }
 
@@ -37,7 +37,7 @@ public enum OperationKind implements WireEnum {
     }
 
     /** Returns whether the operation creates a new local member. The old member may be down and its ID unknown. */
-    public boolean makesNewMember() {
+    public boolean createsNewMember() {
         return this == RECOVER || this == REBUILD;
     }
 

@@ -113,7 +113,7 @@ final class LockCommands {
             }
             String host = record.host();
             String unlock = "etcd-agentctl unlock " + record.operation();
-            if (!record.kind().lastsUntilStart()) {
+            if (!record.kind().needsExplicitStart()) {
                 lines.add("its agent removes the record when the member is healthy; to check, on " + host
                         + ": etcd-agentctl status");
             }

@@ -178,7 +178,7 @@ final class OperationCommands {
         private static Optional<DisruptionView> currentRecord(EtcdAgentCtl ctl)
                 throws AgentException, CommandException {
             DisruptionView record = ctl.agent().lock().disruption();
-            if (record == null || !record.kind().lastsUntilStart() || record.phase() != Phase.HOOK) {
+            if (record == null || !record.kind().needsExplicitStart() || record.phase() != Phase.HOOK) {
                 return Optional.empty();
             }
             String operation = record.operation();

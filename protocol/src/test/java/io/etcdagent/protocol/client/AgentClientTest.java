@@ -146,13 +146,13 @@ class AgentClientTest {
                         409,
                         new Problem("/problems/conflict", "Refused", 409, "because", List.of(gate), conflict, null)),
                 FakeAgent.problem(418, Problem.of("/problems/future-type", "t", 418, "d", null)));
-        AgentProblemException refused = assertThrows(
+        AgentProblemException failure = assertThrows(
                 AgentProblemException.class, () -> client(LONG_TIMEOUT).gates());
-        assertEquals("Refused: because", refused.getMessage());
-        assertEquals(409, refused.problem().status());
-        assertEquals(AgentProblemException.Kind.CONFLICT, refused.kind());
-        assertEquals(List.of(gate), refused.gates());
-        assertEquals(Optional.of(conflict), refused.conflict());
+        assertEquals("Refused: because", failure.getMessage());
+        assertEquals(409, failure.problem().status());
+        assertEquals(AgentProblemException.Kind.CONFLICT, failure.kind());
+        assertEquals(List.of(gate), failure.gates());
+        assertEquals(Optional.of(conflict), failure.conflict());
         AgentProblemException unknown = assertThrows(
                 AgentProblemException.class, () -> client(LONG_TIMEOUT).gates());
         assertEquals(AgentProblemException.Kind.OTHER, unknown.kind());
@@ -285,8 +285,8 @@ class AgentClientTest {
     void follow_heartbeats_preventIdleTimeout() throws Exception {
         agent((request, connection) -> {
             FakeAgent.sendStreamHeaders(connection);
-            long longerThanIdle = MEDIUM_TIMEOUT.plusSeconds(1).toNanos();
-            for (long startNanos = System.nanoTime(); System.nanoTime() - startNanos < longerThanIdle; ) {
+            long durationNanos = MEDIUM_TIMEOUT.plusSeconds(1).toNanos();
+            for (long startNanos = System.nanoTime(); System.nanoTime() - startNanos < durationNanos; ) {
                 connection.sendChunk("\n");
                 TimeUnit.MILLISECONDS.sleep(20);
             }

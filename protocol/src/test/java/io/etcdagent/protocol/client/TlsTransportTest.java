@@ -129,12 +129,12 @@ final class TlsTransportTest {
 
     @Test
     void connect_noTlsOrNoListener_reportsReason() throws Exception {
-        try (ServerSocket plain = new ServerSocket(0, 5, HOST)) {
-            Thread serverThread = new Thread(() -> respondWithoutTls(plain));
+        try (ServerSocket plainServer = new ServerSocket(0, 5, HOST)) {
+            Thread serverThread = new Thread(() -> respondWithoutTls(plainServer));
             serverThread.setDaemon(true);
             serverThread.start();
             AgentUnreachableException noTls =
-                    assertUnreachable(client(plain.getLocalPort(), client, authority.ca(), LONG_TIMEOUT));
+                    assertUnreachable(client(plainServer.getLocalPort(), client, authority.ca(), LONG_TIMEOUT));
             assertEquals(Reason.TLS_HANDSHAKE_FAILED, noTls.reason(), noTls.getMessage());
         }
         // Binding the port without listening keeps other processes from using it.
@@ -146,8 +146,8 @@ final class TlsTransportTest {
         }
     }
 
-    private static void respondWithoutTls(ServerSocket plain) {
-        try (Socket socket = plain.accept()) {
+    private static void respondWithoutTls(ServerSocket plainServer) {
+        try (Socket socket = plainServer.accept()) {
             socket.getInputStream().read(new byte[8]);
             socket.getOutputStream().write("HTTP/1.1 400 Bad Request\r\n\r\n".getBytes(StandardCharsets.US_ASCII));
             socket.getInputStream().transferTo(OutputStream.nullOutputStream());

@@ -71,7 +71,7 @@ public final class PhaseRules {
      * from {@link Phase#START} on.
      */
     public static boolean needsExplicitStart(OperationKind kind, Phase phase) {
-        return kind.lastsUntilStart() && (phase == STOP || phase == HOOK);
+        return kind.needsExplicitStart() && (phase == STOP || phase == HOOK);
     }
 
     /**
@@ -79,6 +79,6 @@ public final class PhaseRules {
      * member. A rebuild removes no member and reaches it with {@link Phase#MOVE_ASIDE}.
      */
     public static boolean isCommittedReplacement(OperationKind kind, Phase phase) {
-        return kind.makesNewMember() && REPLACEMENT_COMMITTED.contains(phase);
+        return kind.createsNewMember() && REPLACEMENT_COMMITTED.contains(phase);
     }
 }

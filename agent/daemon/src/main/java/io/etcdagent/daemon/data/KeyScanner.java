@@ -90,7 +90,7 @@ final class KeyScanner {
     long scan(Visitor visitor) throws EtcdException, ClientDisconnectedException {
         long count = 0;
         while (true) {
-            boolean lastPage = planner.done();
+            boolean lastPage = planner.isDone();
             FutureTask<Page> nextPage = new FutureTask<>(() -> read(revision, true, PAGE_TIMEOUT));
             if (!lastPage && Objects.requireNonNull(page).keys().length() <= maxPageBytes / PREFETCH_DIVISOR) {
                 new Thread(nextPage, "next-page").start();

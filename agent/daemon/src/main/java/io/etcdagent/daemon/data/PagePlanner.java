@@ -59,7 +59,7 @@ final class PagePlanner {
         this.limit = sizes.initialKeys();
     }
 
-    boolean done() {
+    boolean isDone() {
         return done;
     }
 

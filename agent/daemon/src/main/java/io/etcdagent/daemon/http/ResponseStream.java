@@ -55,7 +55,7 @@ final class ResponseStream implements Runnable, Output, Response.Subscriber<Reco
     /** Whether the response has completed or the client has disconnected. */
     private volatile boolean closed;
 
-    private volatile Runnable whenGone = () -> {};
+    private volatile Runnable disconnectCallback = () -> {};
 
     // Confined to the event loop.
     private boolean headersSent;
@@ -159,7 +159,7 @@ final class ResponseStream implements Runnable, Output, Response.Subscriber<Reco
 
     @Override
     public void onDisconnect(Runnable callback) {
-        whenGone = callback;
+        disconnectCallback = callback;
         if (closed) {
             callback.run();
         }
@@ -278,7 +278,7 @@ final class ResponseStream implements Runnable, Output, Response.Subscriber<Reco
             closed = true;
             // Unblock a writer that is waiting for a chunk that will never be sent.
             writePermit.release();
-            whenGone.run();
+            disconnectCallback.run();
         }
     }
 }

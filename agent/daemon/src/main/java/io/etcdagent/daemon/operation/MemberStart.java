@@ -120,7 +120,7 @@ public final class MemberStart {
             return new StartGates.StartExpectation(Set.of(), 0, true);
         }
         OperationCheckpoint.Baseline baseline = entry.baselineOrNone();
-        return entry.kind().makesNewMember()
+        return entry.kind().createsNewMember()
                 ? StartGates.StartExpectation.NEW_VOTER
                 : new StartGates.StartExpectation(
                         baseline.members().stream().map(MemberId::parse).collect(Collectors.toSet()),

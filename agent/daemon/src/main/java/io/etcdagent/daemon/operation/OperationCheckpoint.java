@@ -197,7 +197,7 @@ public record OperationCheckpoint(
 
     /** Whether the agent died during a recovery or a rebuild that had not changed anything yet. */
     boolean isUncommittedReplacement() {
-        return isRunning() && kind.makesNewMember() && !isCommittedReplacement();
+        return isRunning() && kind.createsNewMember() && !isCommittedReplacement();
     }
 
     private OperationCheckpoint with(

@@ -204,7 +204,7 @@ public final class OperationHistory implements AutoCloseable {
                             : "the member came back to other members or with older data than it left; run: etcd-agentctl diagnose");
         }
         if (last.isRunning()) {
-            return last.kind().lastsUntilStart() && pending instanceof PendingWork.Maintenance stopped
+            return last.kind().needsExplicitStart() && pending instanceof PendingWork.Maintenance stopped
                     ? OperationResult.of(OperationState.SUCCEEDED, stopped.words())
                     : OperationResult.of(
                             OperationState.RUNNING,

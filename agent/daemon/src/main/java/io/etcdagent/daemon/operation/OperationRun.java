@@ -254,7 +254,7 @@ public final class OperationRun {
         if (isCanceled()) {
             throw OperationAbortedException.canceled();
         }
-        if (request.kind().makesNewMember() && !PhaseRules.isAfterStop(phase)) {
+        if (request.kind().createsNewMember() && !PhaseRules.isAfterStop(phase)) {
             // Unlike a restart, these begin on a member that may be down, and must leave it so if they are undone.
             checkpoint = checkpoint.withBaseline(checkpoint.baselineOrNone().withUnit(unitState()));
         }

@@ -192,7 +192,7 @@ public final class Operations implements AutoCloseable {
         refuseWhileBusy(kind);
         boolean memberAway =
                 pending instanceof PendingWork.MemberUnhealthy || pending instanceof PendingWork.MemberUnknown;
-        if (memberAway && !kind.makesNewMember()) {
+        if (memberAway && !kind.createsNewMember()) {
             throw new RequestRefusedException(Reason.CONFLICT, "no operation can start yet: " + pending.words());
         }
         OperationCheckpoint entry = OperationCheckpoint.of(
@@ -290,7 +290,7 @@ public final class Operations implements AutoCloseable {
         if (pending instanceof PendingWork.Cleanup) {
             throw new RequestRefusedException(Reason.CONFLICT, "no operation can start yet: " + pending.words());
         }
-        if (pending instanceof PendingWork.Maintenance && kind != OperationKind.START && !kind.makesNewMember()) {
+        if (pending instanceof PendingWork.Maintenance && kind != OperationKind.START && !kind.createsNewMember()) {
             throw new RequestRefusedException(Reason.CONFLICT, pending.words());
         }
     }
@@ -451,7 +451,7 @@ public final class Operations implements AutoCloseable {
         OperationRequest request = operation.run.request();
         try {
             OperationResult result = carryOut(operation);
-            replaceAgain = result.unfinished() && request.kind().makesNewMember()
+            replaceAgain = result.unfinished() && request.kind().createsNewMember()
                     ? Optional.of(time.after(REPLACE_AGAIN))
                     : Optional.empty();
             if (operation.run.checkpoint().holdDownReason() != null) {
@@ -478,7 +478,7 @@ public final class Operations implements AutoCloseable {
      */
     private static boolean changesWhatIsPending(OperationRequest done) {
         OperationKind kind = done.kind();
-        return !done.dryRun() && (kind == OperationKind.START || kind.lastsUntilStart() || kind.makesNewMember());
+        return !done.dryRun() && (kind == OperationKind.START || kind.needsExplicitStart() || kind.createsNewMember());
     }
 
     private static OperationResult carryOut(Operation operation) throws InterruptedException {
@@ -650,7 +650,7 @@ public final class Operations implements AutoCloseable {
      */
     private static boolean wantsEtcdUp(OperationView view) {
         OperationKind kind = view.kind();
-        boolean stopsForGood = kind == OperationKind.STOP || kind.makesNewMember();
+        boolean stopsForGood = kind == OperationKind.STOP || kind.createsNewMember();
         return PhaseRules.hasReachedStart(kind, view.phase()) || (view.phase() == Phase.STOP && !stopsForGood);
     }
 }

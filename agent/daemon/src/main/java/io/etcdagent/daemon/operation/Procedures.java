@@ -41,7 +41,7 @@ public final class Procedures {
     }
 
     private void register(Procedure procedure) {
-        if (procedure.kind().makesNewMember() && !(procedure instanceof ResumableProcedure)) {
+        if (procedure.kind().createsNewMember() && !(procedure instanceof ResumableProcedure)) {
             throw new IllegalArgumentException("The procedure for " + procedure.kind() + " must be resumable");
         }
         if (byKind.putIfAbsent(procedure.kind(), procedure) != null) {

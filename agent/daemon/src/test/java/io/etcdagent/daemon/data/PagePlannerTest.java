@@ -29,7 +29,7 @@ class PagePlannerTest {
         List<byte[]> keys = new ArrayList<>();
         int pages = 0;
         long keysCounted = 0;
-        while (!planner.done()) {
+        while (!planner.isDone()) {
             NavigableSet<byte[]> block = range(store, planner.from(), planner.blockEnd());
             List<byte[]> page = block.stream().limit(planner.limit()).toList();
             keys.addAll(page);

@@ -18,7 +18,7 @@ final class RecordingOutput implements Output {
 
     private final ByteArrayOutputStream bytes = new ByteArrayOutputStream();
     private final WriteListener listener;
-    private volatile Runnable whenGone = () -> {};
+    private volatile Runnable disconnectCallback = () -> {};
     private int writes;
 
     RecordingOutput() {
@@ -40,12 +40,12 @@ final class RecordingOutput implements Output {
 
     @Override
     public void onDisconnect(Runnable callback) {
-        whenGone = callback;
+        disconnectCallback = callback;
     }
 
     /** Simulates a client disconnect. */
     void disconnect() {
-        whenGone.run();
+        disconnectCallback.run();
     }
 
     synchronized byte[] bytes() {
