@@ -230,9 +230,11 @@ final class Agent implements AutoCloseable {
     private List<String> localProblems() {
         return Stream.of(
                         cluster.latestView().localMember().flatMap(member -> describeMismatch(config, member)),
-                        tls.flatMap(ClientTls::error).map(error -> "The TLS files cannot be used: " + error + "."),
+                        tls.flatMap(ClientTls::error).map(error -> "Cannot load the TLS files: " + error + "."),
                         Optional.ofNullable(tlsListener).flatMap(TlsListener::error),
-                        core.rollouts().formatError().map(error -> "This agent ignores the rollout: " + error + "."))
+                        core.rollouts()
+                                .formatError()
+                                .map(error -> "This agent cannot take part in the rollout: " + error + "."))
                 .flatMap(Optional::stream)
                 .toList();
     }
@@ -262,13 +264,16 @@ final class Agent implements AutoCloseable {
         platform.initializeUnit(host.unit(), state.operationStore(), cluster.unitHistory());
         core.start();
         logConfigProblems();
-        log.info("ready on {}; manages {} at {}", config.socket(), host.unit().name(), config.endpoint());
+        log.info(
+                "Listening on {}, managing {} at {}",
+                config.socket(),
+                host.unit().name(),
+                config.endpoint());
     }
 
     private void logConfigProblems() {
         configProblems.get().forEach(problem -> log.warn("{}", problem.describe()));
-        tls.flatMap(ClientTls::error)
-                .ifPresent(error -> log.warn("{}. There is no TLS connection to etcd until that is fixed.", error));
+        tls.flatMap(ClientTls::error).ifPresent(error -> log.warn("Cannot connect to etcd over TLS: {}", error));
         config.login().flatMap(EtcdLogin::error).ifPresent(error -> log.warn("{}", error));
     }
 
@@ -280,7 +285,7 @@ final class Agent implements AutoCloseable {
     /** Stops the agent, even after a partial start. The listeners are closed first. Does not stop etcd. */
     @Override
     public void close() {
-        log.info("shutting down; etcd is left as it is");
+        log.info("Shutting down without stopping etcd");
         watchdog.ifPresent(Watchdog::close);
         if (tlsListener != null) {
             tlsListener.close();

@@ -179,8 +179,7 @@ public final class ClusterServices {
                 .map(host.connections()::get)
                 .orElseThrow(() -> new EtcdException(
                         EtcdException.Kind.NOT_FOUND,
-                        "no member of this cluster that answers has the name or id " + nameOrId
-                                + "; see: etcd-agentctl members"));
+                        "No reachable member has the name or ID " + nameOrId + ". See: etcd-agentctl members"));
     }
 
     private Optional<ClusterId> clusterId() {

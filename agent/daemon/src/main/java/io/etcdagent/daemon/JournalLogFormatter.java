@@ -12,9 +12,8 @@ import java.util.logging.LogRecord;
 import java.util.logging.Logger;
 
 /**
- * One line per event on standard error. Under systemd each line begins with its priority as {@code <N>}, which the
- * journal understands (sd-daemon(3)), and has no time of its own, because the journal has one; elsewhere it begins with
- * the time and the level.
+ * Formats each log record as one line. Under systemd, a line starts with its priority as {@code <N>} (sd-daemon(3)),
+ * and the journal adds the timestamp. Otherwise it starts with the timestamp and the level.
  */
 final class JournalLogFormatter extends Formatter {
 
@@ -24,7 +23,7 @@ final class JournalLogFormatter extends Formatter {
         this.forJournal = forJournal;
     }
 
-    /** Installs this format for everything that the process logs. */
+    /** Replaces the root handlers with one that writes this format to standard error. */
     static void install(boolean forJournal, Level level) {
         Logger root = Logger.getLogger("");
         for (Handler handler : root.getHandlers()) {
@@ -48,13 +47,13 @@ final class JournalLogFormatter extends Formatter {
         if (thrown != null) {
             StringWriter trace = new StringWriter();
             thrown.printStackTrace(new PrintWriter(trace));
-            // Indented, because a failure's message may contain line breaks, too.
+            // Indented, because an exception message can also contain line breaks.
             trace.toString().lines().forEach(text -> line(lines, start + "  ", text));
         }
         return lines.toString();
     }
 
-    /** Appends one line. Escapes line breaks, because text from outside must not be able to forge a log line. */
+    /** Escapes line breaks, so that untrusted text cannot forge a log line. */
     private static void line(StringBuilder lines, String start, String text) {
         lines.append(start)
                 .append(text.replace("\r", "\\r").replace("\n", "\\n"))
@@ -71,7 +70,7 @@ final class JournalLogFormatter extends Formatter {
         return Instant.ofEpochMilli(event.getMillis()).truncatedTo(ChronoUnit.MILLIS) + " " + level + " ";
     }
 
-    /** syslog's priorities: 3 error, 4 warning, 6 informational, 7 debug. */
+    /** Returns the syslog priority: 3 error, 4 warning, 6 info, 7 debug. */
     private static int priority(Level level) {
         if (level.intValue() >= Level.SEVERE.intValue()) {
             return 3;

@@ -29,7 +29,7 @@ import java.util.concurrent.atomic.AtomicInteger;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** {@code etcd-agent}: reads its settings, and runs the agent until a signal comes. */
+/** The entry point of {@code etcd-agent}. */
 public final class Main {
 
     private static final Logger log = LoggerFactory.getLogger(Main.class);
@@ -38,44 +38,43 @@ public final class Main {
     private static final int EXIT_USAGE = 2;
     private static final int EXIT_HARMFUL_START = 3;
 
-    /** How often to check whether etcd runs by now. Each check calls systemctl. */
+    /** How often discovery is repeated until etcd is running. Each attempt calls systemctl. */
     private static final long DISCOVERY_INTERVAL_SECONDS = 10;
 
-    /**
-     * How often to check whether the data directory was replaced. Each check reads all mounts, and the checks never
-     * end.
-     */
+    /** How often to check whether the data directory was replaced. Each check reads the mount table. */
     private static final long DATA_DIRECTORY_CHECK_INTERVAL_SECONDS = 30;
 
     private static final String HELP = """
             Usage: etcd-agent [--help | --version | --check-config | --check-start | --data-paths]
 
-            Runs beside one etcd member, in the foreground, until it gets SIGTERM; that never touches etcd.
-            Ask it with etcd-agentctl, or with: curl --unix-socket SOCKET http://agent/v1/health
+            Monitors and manages the etcd member on this host. Runs in the foreground until SIGTERM.
+            Stopping the agent does not stop etcd.
+            Query it with etcd-agentctl, or with: curl --unix-socket SOCKET http://agent/v1/health
 
-              --check-config   print each setting, its value and where it comes from, what is known of the etcd
-                               member, and what is wrong; reads /etc/default/etcd-agent as the service does.
+              --check-config   Print each setting with its value and source, the discovered etcd
+                               configuration, and any problems. Reads /etc/default/etcd-agent.
                                Run it as the agent's user: sudo -u etcd etcd-agent --check-config
-              --check-start    print what would make a start of etcd harmful now; the rescue timer runs this
-              --data-paths     print the directories that the agent has to write to so that 'recover' can move
-                               the member's data aside and backups have their place; etcd-agent-adapt opens
-                               the service's sandbox for them
-              --version        print the version
+              --check-start    Check whether starting etcd now would be harmful. Used by the rescue timer.
+              --data-paths     Print the directories that 'recover' and backups must be able to write to.
+                               Used by etcd-agent-adapt to configure the sandbox of the service.
+              --version        Print the version.
 
-            On a normal host nothing has to be set: the agent finds the member's URL, certificates, name and
-            directories in etcd's systemd unit (Environment=, EnvironmentFile=, the flags of ExecStart= or the
-            file of --config-file) and in the running process, whose own settings win. Certificates are read
-            again when their files change.
+            No configuration is needed on a typical host. The agent discovers the member's URL, certificates,
+            name and directories from etcd's systemd unit (Environment=, EnvironmentFile=, ExecStart= flags
+            or --config-file) and from the running process, which takes precedence. Certificates are
+            reloaded when their files change.
 
-            Settings are environment variables, for the service in /etc/default/etcd-agent:
+            Settings are environment variables. The service reads them from /etc/default/etcd-agent.
             """;
 
     private static final String EXIT_STATUS_HELP = """
 
-            Exit status: 0 stopped by a signal, 1 could not start, 2 wrong usage or configuration. With
-            --check-config: 0 nothing is in the way (there may be warnings), 2 a setting is wrong or a problem
-            keeps the agent from speaking with its member or etcd from coming back after a restart. With
-            --check-start: 3 etcd must not be started.""";
+            Exit status:
+              0  Stopped by a signal, or the check passed (possibly with warnings).
+              1  The agent could not start.
+              2  Invalid usage or configuration. With --check-config, also a problem that prevents the
+                 agent from connecting to etcd, or etcd from starting after a restart.
+              3  With --check-start: etcd must not be started.""";
 
     private final Map<String, String> environment;
     private final PrintStream out;
@@ -94,19 +93,19 @@ public final class Main {
     }
 
     static void runAndExit(String[] arguments, Platform platform) throws InterruptedException {
-        // Otherwise a client of TLS 1.2 could repeat the costly part of the handshake on one connection. The JDK reads
-        // this once, at the first handshake of the process, which may be one with etcd.
+        // Prevents TLS 1.2 clients from repeating the expensive handshake on one connection. The JDK reads the property
+        // only once, at the first handshake, which may be with etcd.
         System.setProperty("jdk.tls.rejectClientInitiatedRenegotiation", "true");
         System.exit(run(arguments, System.getenv(), System.out, System.err, platform));
     }
 
-    /** Returns the exit status. */
+    /** Runs the command and returns its exit status. */
     static int run(
             String[] arguments, Map<String, String> environment, PrintStream out, PrintStream err, Platform platform)
             throws InterruptedException {
         Main main = new Main(environment, out, err, platform);
         if (arguments.length > 1) {
-            return main.fail(EXIT_USAGE, "one option at most; see: etcd-agent --help");
+            return main.fail(EXIT_USAGE, "too many options; see: etcd-agent --help");
         }
         return switch (arguments.length == 0 ? "" : arguments[0]) {
             case "" -> main.serve();
@@ -118,7 +117,7 @@ public final class Main {
             case "--check-config" -> main.checkConfig();
             case "--check-start" -> main.checkStart();
             case "--data-paths" -> main.dataPaths();
-            default -> main.fail(EXIT_USAGE, "no such option: " + arguments[0] + "; see: etcd-agent --help");
+            default -> main.fail(EXIT_USAGE, "unknown option: " + arguments[0] + "; see: etcd-agent --help");
         };
     }
 
@@ -158,15 +157,17 @@ public final class Main {
         return checked.isValid() ? 0 : EXIT_USAGE;
     }
 
-    /** Only a certain harm counts: if this fails for any other reason, the rescue timer must still start etcd. */
+    /**
+     * Only {@link #EXIT_HARMFUL_START} blocks the rescue timer, which must still start etcd after any other failure.
+     */
     private int checkStart() {
         Optional<ConfigReport> report = loadServiceConfig();
         if (report.isEmpty() || report.get().config().isEmpty()) {
             return EXIT_USAGE;
         }
-        OperationStore journal = OperationStore.of(
+        OperationStore store = OperationStore.of(
                 new AtomicFile(report.get().config().get().stateDirectory().resolve(OperationStore.FILE_NAME)));
-        List<PreflightFinding> harmful = journal.withoutExpectedFindings(preflight(report.get())).findings().stream()
+        List<PreflightFinding> harmful = store.withoutExpectedFindings(preflight(report.get())).findings().stream()
                 .filter(finding -> finding.severity() == PreflightFinding.Severity.HARMFUL)
                 .toList();
         harmful.forEach(
@@ -174,7 +175,7 @@ public final class Main {
         return harmful.isEmpty() ? 0 : EXIT_HARMFUL_START;
     }
 
-    /** The preflight without the running agent, which may be dead: the cluster is as that agent saved it last. */
+    /** Runs the preflight check against the last saved cluster view, because the agent may not be running. */
     private PreflightReport preflight(ConfigReport report) {
         if (report.config().isEmpty() || report.discovered().member().isEmpty()) {
             return PreflightReport.PASSED;
@@ -191,7 +192,7 @@ public final class Main {
         }
         Optional<LocalMember> member = report.get().discovered().member();
         if (member.isEmpty()) {
-            return fail(EXIT_FAILURE, "etcd's data directory is not known; see: etcd-agent --check-config");
+            return fail(EXIT_FAILURE, "cannot determine etcd's data directory; see: etcd-agent --check-config");
         }
         try {
             String user = report.get().discovered().unitUser().orElse("root");
@@ -200,20 +201,20 @@ public final class Main {
                             member.get().walDirectory())
                     .writablePaths(user)
                     .forEach(out::println);
-            // The service may write to the state directory anyway.
+            // The state directory is always writable.
             report.get()
                     .config()
                     .filter(config -> !config.backups().directory().startsWith(config.stateDirectory()))
                     .ifPresent(config -> out.println(config.backups().directory()));
             return 0;
         } catch (IOException e) {
-            return fail(EXIT_FAILURE, "etcd's data directories cannot be read: " + e);
+            return fail(EXIT_FAILURE, "cannot read etcd's data directories: " + e);
         }
     }
 
     /**
-     * Evaluates the settings of the service, overridden by those of this process. If they cannot be read, prints why
-     * and returns empty.
+     * Loads the settings of the service, overridden by the environment of this process. Prints an error and returns
+     * empty if they cannot be read.
      */
     private Optional<ConfigReport> loadServiceConfig() {
         Path file = platform.defaultsFile();
@@ -223,7 +224,7 @@ public final class Main {
                     .overriddenBy(serviceEnvironment, file.toString())
                     .overriddenBy(environment, "environment")));
         } catch (IOException e) {
-            fail(EXIT_USAGE, file + " cannot be read: " + e.getMessage());
+            fail(EXIT_USAGE, "cannot read " + file + ": " + e.getMessage());
             return Optional.empty();
         }
     }
@@ -234,7 +235,7 @@ public final class Main {
 
     private int serve() throws InterruptedException {
         boolean logsToJournal = environment.containsKey("JOURNAL_STREAM");
-        // The journal's prefix for errors (sd-daemon(3)). A line without a prefix counts as informational.
+        // <3> is the journal's error priority (sd-daemon(3)). Lines without a prefix are logged as info.
         String errorPrefix = (logsToJournal ? "<3>" : "") + "etcd-agent: ";
         ConfigReport report = report(SettingValues.of(environment));
         if (report.config().isEmpty()) {
@@ -247,17 +248,17 @@ public final class Main {
         }
         AgentConfig config = report.config().get();
         JournalLogFormatter.install(logsToJournal, config.logLevel());
-        // Without that thread the agent would only seem to work. systemd starts a new process, which resumes.
+        // An agent that has lost a thread would only appear to work. Exit, so that systemd restarts it.
         Thread.setDefaultUncaughtExceptionHandler((thread, e) -> {
-            log.error("thread {} failed with an internal error", thread.getName(), e);
+            log.error("Uncaught exception in thread {}", thread.getName(), e);
             Runtime.getRuntime().halt(EXIT_FAILURE);
         });
-        // An agent that is stopped by a signal has not failed, even if the signal comes during its start.
+        // A signal is a clean exit, even during startup.
         AtomicInteger status = new AtomicInteger(0);
         try {
             Agent agent = new Agent(
                     config, () -> report.withCertificates(Clock.systemUTC()).problems(), version(), platform);
-            // Otherwise SIGTERM makes a Java process exit with status 143, which systemd counts as a failure.
+            // By default the JVM exits with status 143 on SIGTERM, which systemd treats as a failure.
             Runtime.getRuntime()
                     .addShutdownHook(new Thread(
                             () -> {
@@ -275,8 +276,8 @@ public final class Main {
     }
 
     /**
-     * Returns when this agent must exit so that its supervisor restarts it, because it reads etcd's settings only when
-     * it starts. If a signal comes, the shutdown hook ends the process instead.
+     * Blocks until the agent must be restarted, because it discovers etcd's settings and sets up its sandbox only at
+     * startup. On a signal, the shutdown hook ends the process instead.
      */
     private void awaitRestartCondition(ConfigReport report, Agent agent) throws InterruptedException {
         Optional<SandboxMounts> dataDirectory = report.discovered()
@@ -292,16 +293,17 @@ public final class Main {
                 provisional = latest.config().isEmpty() || !latest.discovered().running();
                 if (!provisional && report.isOutdatedBy(latest.config().orElseThrow())) {
                     log.warn(
-                            "etcd is running now, at {}; the agent could not know that when it started ({}): exiting,"
-                                    + " so that systemd restarts it",
+                            "etcd is now running at {} with different connection settings than assumed at startup ({})."
+                                    + " Exiting so that systemd restarts the agent.",
                             latest.config().orElseThrow().endpoint(),
                             report.config().orElseThrow().endpoint());
                     return;
                 }
             }
-            if (dataDirectory.filter(SandboxMounts::wasReplaced).isPresent() && !agent.isOperationRunning()) {
-                log.warn("etcd's data directory was replaced after this agent started, and the agent may not write to"
-                        + " the new one: exiting, so that systemd restarts it");
+            boolean replaced = dataDirectory.isPresent() && dataDirectory.get().wasReplaced();
+            if (replaced && !agent.isOperationRunning()) {
+                log.warn("etcd's data directory was replaced, and the new one is not writable in the agent's sandbox."
+                        + " Exiting so that systemd restarts the agent.");
                 return;
             }
             never.await(

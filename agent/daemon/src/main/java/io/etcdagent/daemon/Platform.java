@@ -30,13 +30,16 @@ import java.time.Duration;
 import java.util.List;
 import java.util.stream.Stream;
 
-/** The parts of the agent that access this machine, and the durations that tests shorten. */
+/**
+ * Creates the components that access the host. Tests override the methods to run without systemd and to shorten
+ * timeouts.
+ */
 class Platform {
 
     private static final UnitName RESCUE_TIMER = new UnitName("etcd-agent-rescue.timer");
     private static final Duration SYSTEMCTL_TIMEOUT = Duration.ofSeconds(10);
 
-    /** Where the agent's service takes its settings from. */
+    /** Returns the environment file of the agent's service. */
     Path defaultsFile() {
         return Path.of("/etc/default/etcd-agent");
     }
@@ -99,33 +102,30 @@ class Platform {
                 .toList();
     }
 
-    /** The journal of this node's operations. */
     OperationStore operationStore(StateDirectory state) {
         return OperationStore.of(state.file(OperationStore.FILE_NAME));
     }
 
-    /** How systemd expects this process to report to it. */
+    /** Returns the sd_notify(3) settings that systemd passed to this process. */
     SystemdNotifier.Environment notifyEnvironment() throws IOException {
         return SystemdNotifier.Environment.of(
                 System.getenv(), ProcessHandle.current().pid());
     }
 
-    /** How long a thread of this agent may make no progress before it counts as stuck. */
+    /** Returns how long a thread may make no progress before the watchdog considers it stalled. */
     Duration stallTimeout() {
         return Watchdog.STALL_TIMEOUT;
     }
 
-    /** Clocks, threads and waits. */
     Time time() {
         return new SystemTime();
     }
 
-    /** The interval between two measurements of this node. */
     Duration nodeCheckInterval() {
         return NodeMonitor.INTERVAL;
     }
 
-    /** How long a member waits for a closed gate when its turn in a rollout has come. */
+    /** Returns how long a member's turn in a rollout waits for a failed gate to pass. */
     Duration rolloutGateTimeout() {
         return Rollouts.DEFAULT_GATE_TIMEOUT;
     }

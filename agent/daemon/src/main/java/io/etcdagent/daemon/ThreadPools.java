@@ -14,7 +14,7 @@ import java.util.concurrent.TimeUnit;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** The threads that several parts of the daemon share. */
+/** The thread pools shared by the components of the daemon. */
 final class ThreadPools implements AutoCloseable {
 
     private static final Logger log = LoggerFactory.getLogger(ThreadPools.class);
@@ -23,27 +23,27 @@ final class ThreadPools implements AutoCloseable {
     private static final int OBSERVER_THREADS = 2;
     private static final int MAX_QUEUED_REQUESTS = 64;
 
-    /** For sockets and timers. Nothing here may block. */
+    /** Runs socket I/O and timers. Tasks must not block. */
     final EventLoopGroup eventLoop =
             new MultiThreadIoEventLoopGroup(1, new DefaultThreadFactory("io", true), EpollIoHandler.newFactory());
 
-    /** The kind of TCP socket that goes with the event loop. */
+    /** The channel type that matches {@link #eventLoop}. */
     final Class<? extends Channel> socketType = EpollSocketChannel.class;
 
-    /** For calls to all members in parallel. */
-    final ExecutorService probeExecutor = newCachedPool("ask");
+    /** Runs parallel requests to members. */
+    final ExecutorService probeExecutor = newCachedPool("probe");
 
-    /** For requests on the control socket from callers who may do everything, and for the metrics port. */
+    /** Handles control socket requests from callers with full access, and the metrics port. */
     final ThreadPoolExecutor workerExecutor = HttpServer.newWorkerPool(WORKER_THREADS, MAX_QUEUED_REQUESTS, "worker");
 
-    /** For requests on the control socket from callers with read-only access. */
+    /** Handles control socket requests from read-only callers. */
     final ThreadPoolExecutor observerExecutor =
             HttpServer.newWorkerPool(OBSERVER_THREADS, MAX_QUEUED_REQUESTS, "observer");
 
-    /** For reading etcd's data, and for subscribing to events. */
-    final ExecutorService streamExecutor = newCachedPool("inspect");
+    /** Writes streaming responses: etcd data and event subscriptions. */
+    final ExecutorService streamExecutor = newCachedPool("stream");
 
-    /** A pool without a queue; idle threads end. */
+    /** Creates a bounded pool without a queue, whose idle threads exit. */
     private static ExecutorService newCachedPool(String name) {
         return new ThreadPoolExecutor(
                 0, MAX_THREADS, 10, TimeUnit.SECONDS, new SynchronousQueue<>(), new DefaultThreadFactory(name, true));
@@ -56,7 +56,7 @@ final class ThreadPools implements AutoCloseable {
         observerExecutor.shutdownNow();
         probeExecutor.shutdownNow();
         if (!eventLoop.shutdownGracefully(0, 1, TimeUnit.SECONDS).awaitUninterruptibly(2, TimeUnit.SECONDS)) {
-            log.debug("the event loop is left behind");
+            log.debug("The event loop did not terminate in time");
         }
     }
 }

@@ -27,6 +27,7 @@ import io.etcdagent.daemon.operation.Operations;
 import io.etcdagent.daemon.operation.Procedures;
 import io.etcdagent.daemon.rollout.Rollouts;
 import io.etcdagent.daemon.unit.EtcdUnit;
+import java.time.Instant;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Set;
@@ -35,15 +36,12 @@ import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 
-/** Tests that packages depend only on lower layers, and that large libraries are used only where they belong. */
+/** Tests the architecture: packages depend only on lower layers, and large libraries are confined to a few packages. */
 class LayersTest {
 
     private static final String DAEMON = "io.etcdagent.daemon";
 
-    /**
-     * The layers from top to bottom. The classes in the daemon's root package, which connect everything, are above all
-     * of them.
-     */
+    /** The layers from top to bottom. The root package, which wires them together, is above all of them. */
     private static final List<String> LAYERS = List.of(
             "config",
             "api",
@@ -69,10 +67,10 @@ class LayersTest {
             "storage",
             "time");
 
-    /** The generated list of JSON adapters. The service loader finds it, and no class depends on it. */
+    /** The generated registry of JSON adapters, which is loaded only through the service loader. */
     private static final String ADAPTERS = "jsonb";
 
-    /** All classes except the tests and their support module. */
+    /** The shipped classes of all modules. */
     private static final JavaClasses CLASSES = new ClassFileImporter()
             .withImportOption(ImportOption.Predefined.DO_NOT_INCLUDE_TESTS)
             .withImportOption(place -> !place.contains("/testkit/") && !place.contains("-tests.jar"))
@@ -128,7 +126,7 @@ class LayersTest {
                 .check(CLASSES);
     }
 
-    /** S6: no operation starts etcd without the preflight. */
+    /** S6: every start of etcd goes through the preflight check. */
     @Test
     void operationsStartEtcdInOnePlace() {
         noClasses()
@@ -187,7 +185,7 @@ class LayersTest {
                 .check(CLASSES);
     }
 
-    /** The server serves any routes. The only part of the agent that it knows is the interface that writes a body. */
+    /** The HTTP server is generic. It depends only on the interface for streaming a response body. */
     @Test
     void theHttpServerKnowsNothingOfTheAgent() {
         noClasses()
@@ -215,7 +213,7 @@ class LayersTest {
                 .check(CLASSES);
     }
 
-    /** The client of an operator's tool must stay small. */
+    /** Keeps the client library small. */
     @Test
     void theProtocolKnowsNothingOfTheDaemonAndItsLibraries() {
         noClasses()
@@ -227,7 +225,7 @@ class LayersTest {
                 .check(CLASSES);
     }
 
-    /** These classes are also used on machines without an agent, and by a tool that must stay small. */
+    /** The datadir module is also used offline by etcd-agentctl. */
     @Test
     void theReadersOfFilesKnowNothingOfTheRest() {
         noClasses()
@@ -240,14 +238,14 @@ class LayersTest {
                 .check(CLASSES);
     }
 
-    /** The wall clock jumps when somebody sets it. Times for operators come from an injected clock. */
+    /** The wall clock can jump, so all timestamps come from an injected clock. */
     @Test
     void nobodyReadsTheWallClockByItself() {
         noClasses().should().callMethod(System.class, "currentTimeMillis").check(CLASSES);
-        noClasses().should().callMethod(java.time.Instant.class, "now").check(CLASSES);
+        noClasses().should().callMethod(Instant.class, "now").check(CLASSES);
     }
 
-    /** A rule would always pass if its classes were not found. */
+    /** The other rules would pass vacuously if the classes were not found. */
     @Test
     void theClassesOfAllModulesAreLookedAt() {
         assertTrue(CLASSES.contain("io.etcdagent.daemon.Agent"));

@@ -23,6 +23,8 @@ import org.junit.jupiter.params.provider.ValueSource;
 
 class MainTest {
 
+    private static final Path GOLDEN_HELP = Path.of("src/test/resources/golden/help.txt");
+
     /** Isolates the test from systemd and the files of this machine. */
     private final class PlatformWithoutEtcd extends Platform {
         @Override
@@ -57,6 +59,17 @@ class MainTest {
         }
     }
 
+    /** Run with {@code -Dgolden.write} to update the file. */
+    @Test
+    void help_matchesGoldenFile() throws Exception {
+        String help = String.join("\n", run(Map.of(), "--help").out()) + "\n";
+        if (System.getProperty("golden.write") != null) {
+            Files.writeString(GOLDEN_HELP, help);
+        }
+
+        assertEquals(Files.readString(GOLDEN_HELP), help);
+    }
+
     @Test
     void version_printsOneLine() throws Exception {
         RunResult version = run(Map.of(), "--version");
@@ -77,7 +90,7 @@ class MainTest {
         assertEquals(2, result.status());
         assertEquals(
                 List.of(
-                        "etcd-agent: ETCD_AGENT_SOKET is not a setting; see: etcd-agent --help",
+                        "etcd-agent: ETCD_AGENT_SOKET is not a valid setting; see: etcd-agent --help",
                         "etcd-agent: ETCD_AGENT_LOG_LEVEL is not error, warn, info or debug: loud"),
                 result.err());
     }
@@ -105,7 +118,7 @@ class MainTest {
                 new RunResult(
                         1,
                         List.of(),
-                        List.of("etcd-agent: etcd's data directory is not known; see: etcd-agent --check-config")),
+                        List.of("etcd-agent: cannot determine etcd's data directory; see: etcd-agent --check-config")),
                 run(Map.of(), "--data-paths"));
     }
 
@@ -115,7 +128,7 @@ class MainTest {
     }
 
     @ParameterizedTest
-    @CsvSource({"--frobnicate, no such option: --frobnicate", "--help --version, one option at most"})
+    @CsvSource({"--frobnicate, unknown option: --frobnicate", "--help --version, too many options"})
     void run_invalidOptions_exitsWithTwo(String options, String message) throws Exception {
         assertEquals(
                 new RunResult(2, List.of(), List.of("etcd-agent: " + message + "; see: etcd-agent --help")),

@@ -43,7 +43,7 @@ final class RolloutResourceLeakIT {
             RolloutRequest.of(RolloutKind.RESTART).withReason("a test").withSettleSeconds(0.0);
 
     /** Pool and JVM threads that are created and terminated on demand. */
-    private static final Pattern TRANSIENT_THREADS = Pattern.compile("ask-|worker-|process reaper|C[12] Compiler");
+    private static final Pattern TRANSIENT_THREADS = Pattern.compile("probe-|worker-|process reaper|C[12] Compiler");
 
     /** Allows for memory still held by recent operations and connections. */
     private static final long HEAP_TOLERANCE_KB = 2048;

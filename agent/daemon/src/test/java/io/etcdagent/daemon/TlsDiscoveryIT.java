@@ -200,7 +200,7 @@ class TlsDiscoveryIT {
                 "the mismatch is logged",
                 TIMEOUT,
                 () -> Files.readString(log()),
-                text -> text.contains("There is no TLS connection to etcd until that is fixed"));
+                text -> text.contains("Cannot connect to etcd over TLS"));
     }
 
     private void assertLogLine(String pattern) throws IOException {

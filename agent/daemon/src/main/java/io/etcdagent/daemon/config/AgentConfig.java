@@ -17,17 +17,14 @@ import java.util.Optional;
 import java.util.logging.Level;
 
 /**
- * The agent's configuration after it was checked: no value is malformed.
+ * The validated configuration of the agent.
  *
- * @param endpoint client URL of the local member
- * @param tls empty for plain connections
- * @param login the user that the agent logs in as at an etcd with authentication; if empty, its certificate names the
- *     user
- * @param backups how often backups are made, and where and how long they are kept
- * @param tlsListener the TLS listener; empty for none
- * @param metricsAddress loopback address that serves the metrics as plain text; empty for none
- * @param thresholds the thresholds of the health checks that are on
- * @param member what was found out about the local member; empty if nothing was
+ * @param endpoint the client URL of the local member
+ * @param tls empty for plaintext connections
+ * @param login the credentials for etcd authentication; if empty, the common name of the client certificate is the user
+ * @param metricsAddress the loopback address that serves metrics without TLS, if any
+ * @param thresholds the thresholds of the enabled health checks
+ * @param member the discovered configuration of the local member, if any
  */
 public record AgentConfig(
         Path socket,

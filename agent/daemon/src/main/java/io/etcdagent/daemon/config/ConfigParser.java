@@ -28,25 +28,22 @@ import java.util.logging.Level;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
-/**
- * Turns the values of the settings into a configuration. Collects all errors, so that an operator sees them at once.
- */
+/** Parses setting values into an {@link AgentConfig}, collecting all errors instead of stopping at the first. */
 final class ConfigParser {
 
     private static final String OCTET = "(?:25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])";
 
     /**
-     * An IPv4 address, or an IPv6 address in brackets, and a port. No host names, because the address of a name may
-     * change.
+     * An IPv4 or bracketed IPv6 address with a port. Host names are not accepted, because their addresses can change.
      */
     private static final Pattern LISTEN_ADDRESS = Pattern.compile(
             "(?:\\[([0-9A-Fa-f.]*:[0-9A-Fa-f:.]*)]|(" + OCTET + "(?:\\." + OCTET + "){3})):([0-9]{1,5})");
 
     private static final String CERTIFICATE_NAMES_FORMAT =
-            "a list of cn:NAME, dns:NAME, uri:URI, ip:ADDRESS and email:ADDRESS, separated by commas";
+            "a comma-separated list of cn:NAME, dns:NAME, uri:URI, ip:ADDRESS or email:ADDRESS";
 
     private static final Pattern DURATION = Pattern.compile("([1-9]\\d{0,3})([mhd])");
-    private static final String DURATION_FORMAT = "a time such as 30m, 6h or 1d";
+    private static final String DURATION_FORMAT = "a duration such as 30m, 6h or 1d";
 
     private static final Map<String, Level> LEVELS = Map.of(
             "error", Level.SEVERE,
@@ -61,14 +58,14 @@ final class ConfigParser {
         this.values = values;
     }
 
-    /** The errors in the settings that were read so far, one line each. */
+    /** Returns the errors found so far. */
     List<String> errors() {
         return List.copyOf(errors);
     }
 
-    /** The whole configuration; empty if there are errors, or if the local member's endpoint is not known. */
+    /** Returns the configuration, or empty if there are errors or the endpoint of the local member is unknown. */
     Optional<AgentConfig> config() {
-        values.unknownVariables().forEach(name -> errors.add(name + " is not a setting; see: etcd-agent --help"));
+        values.unknownVariables().forEach(name -> errors.add(name + " is not a valid setting; see: etcd-agent --help"));
         Optional<URI> endpoint =
                 optional(Setting.ENDPOINT, ConfigParser::clientUrl, "a URL such as https://10.0.0.1:2379");
         AgentConfig config = new AgentConfig(
@@ -86,16 +83,15 @@ final class ConfigParser {
                 optional(
                         Setting.METRICS_LISTEN,
                         ConfigParser::loopback,
-                        "a loopback address with a port, such as 127.0.0.1:2391 (for other machines there is the TLS"
-                                + " listener, ETCD_AGENT_LISTEN)"),
+                        "a loopback address and port such as 127.0.0.1:2391 (use ETCD_AGENT_LISTEN for remote access)"),
                 parse(Setting.LOG_LEVEL, ConfigParser::level, "error, warn, info or debug", Level.INFO),
                 listener(),
                 Check.thresholds(this::threshold),
                 values.member());
-        return endpoint.filter(ignored -> errors.isEmpty()).map(ignored -> config);
+        return endpoint.isPresent() && errors.isEmpty() ? Optional.of(config) : Optional.empty();
     }
 
-    /** How etcd is run. This must be known first, to find out how etcd is configured. */
+    /** Parses only the unit name, which is needed for discovery before the other settings can be resolved. */
     UnitName unit() {
         return parse(
                 Setting.UNIT,
@@ -110,17 +106,18 @@ final class ConfigParser {
         Optional<Path> key = optionalPath(Setting.KEY);
         requireBoth(certificate, Setting.CERT, key, Setting.KEY);
         if (ca.isEmpty() && certificate.isPresent()) {
-            errors.add(Setting.CERT.variable() + " needs " + Setting.CACERT.variable());
+            errors.add(Setting.CERT.variable() + " requires " + Setting.CACERT.variable());
         }
-        // If the endpoint comes from etcd's own configuration, a missing CA is only a reported problem, and the agent
-        // starts.
+        // With a discovered endpoint, a missing CA is only reported as a problem, and the agent still starts.
         if (ca.isEmpty()
                 && values.isSet(Setting.ENDPOINT)
                 && value(Setting.ENDPOINT).startsWith("https:")) {
-            errors.add("an https " + Setting.ENDPOINT.variable() + " needs " + Setting.CACERT.variable());
+            errors.add("an https " + Setting.ENDPOINT.variable() + " requires " + Setting.CACERT.variable());
         }
-        return ca.filter(ignored -> certificate.isPresent() == key.isPresent())
-                .map(file -> new TlsFiles(file, certificate, key));
+        if (certificate.isPresent() != key.isPresent()) {
+            return Optional.empty();
+        }
+        return ca.map(file -> new TlsFiles(file, certificate, key));
     }
 
     private Optional<EtcdLogin> login() {
@@ -137,18 +134,18 @@ final class ConfigParser {
     }
 
     private Optional<TlsListener.Settings> listener() {
-        // Reads all of them, so that a malformed one is reported even if the agent does not listen.
+        // Parse all values first, so that errors are reported even if the listener is disabled.
         Optional<InetSocketAddress> address = optional(
                 Setting.LISTEN,
                 ConfigParser::listenAddress,
-                "an address of this host and a port such as 10.0.0.1:2390, 0.0.0.0:2390 or [::]:2390");
+                "an IP address and port such as 10.0.0.1:2390, 0.0.0.0:2390 or [::]:2390");
         Optional<Path> certificate = optionalPath(Setting.LISTEN_CERT);
         Optional<Path> key = optionalPath(Setting.LISTEN_KEY);
         Optional<Path> ca = optionalPath(Setting.LISTEN_CACERT);
         CertificateRoles roles = new CertificateRoles(
                 names(Setting.REMOTE_OBSERVE), names(Setting.REMOTE_INSPECT), names(Setting.REMOTE_OPERATE));
         if (address.isPresent() && (certificate.isEmpty() || key.isEmpty() || ca.isEmpty())) {
-            errors.add(Setting.LISTEN.variable() + " needs " + Setting.LISTEN_CERT.variable() + ", "
+            errors.add(Setting.LISTEN.variable() + " requires " + Setting.LISTEN_CERT.variable() + ", "
                     + Setting.LISTEN_KEY.variable() + " and " + Setting.LISTEN_CACERT.variable());
             return Optional.empty();
         }
@@ -177,7 +174,7 @@ final class ConfigParser {
                 parse(
                         Setting.BACKUP_RETENTION,
                         ConfigParser::retention,
-                        "a number and a time such as 4,2d",
+                        "a count and an age such as 4,2d",
                         new BackupFiles.Retention(1, Duration.ZERO)));
     }
 
@@ -202,7 +199,7 @@ final class ConfigParser {
         return values.get(setting).map(SourcedValue::value).orElse("");
     }
 
-    /** @param parser throws an {@link IllegalArgumentException} if the value is malformed */
+    /** Records an error and returns {@code fallback} if the parser throws {@link IllegalArgumentException}. */
     private <T> T parse(Setting setting, Function<String, T> parser, String expected, T fallback) {
         String value = value(setting);
         try {
@@ -256,14 +253,14 @@ final class ConfigParser {
         require(port > 0, text);
         String address = parts.group(1) == null ? parts.group(2) : parts.group(1);
         try {
-            // Never resolves a name: the text is an IPv4 or an IPv6 address.
+            // No DNS lookup happens, because the pattern accepts only IP literals.
             return new InetSocketAddress(InetAddress.getByName(address), port);
         } catch (UnknownHostException e) {
             throw new IllegalArgumentException(text, e);
         }
     }
 
-    /** No name is resolved, not even localhost. */
+    /** Accepts "localhost" without resolving it. */
     private static InetSocketAddress loopback(String text) {
         InetSocketAddress address = listenAddress(text.replaceFirst("^localhost:", "127.0.0.1:"));
         require(address.getAddress().isLoopbackAddress(), text);

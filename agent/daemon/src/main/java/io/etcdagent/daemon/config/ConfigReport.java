@@ -29,13 +29,13 @@ import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
 /**
- * The agent's configuration on this host, where each value comes from, and what is wrong with it. The agent starts with
- * it and logs its problems; {@code --check-config} prints it.
+ * The effective configuration with its sources and problems. The agent logs the problems at startup, and {@code
+ * --check-config} prints the whole report.
  *
- * @param errors malformed settings, one line each; the agent does not start if there are any
- * @param config empty if there are errors, or if the member's endpoint is not known; then a problem says why
- * @param discovered what was found out about etcd on this host
- * @param problems what an operator should fix
+ * @param errors the invalid settings, which prevent the agent from starting
+ * @param config empty if there are errors or the member's endpoint is unknown
+ * @param discovered the configuration of etcd on this host
+ * @param problems the issues that an operator should fix
  */
 public record ConfigReport(
         SettingValues values,
@@ -44,13 +44,13 @@ public record ConfigReport(
         EtcdDiscovery.DiscoveryResult discovered,
         List<ConfigProblem> problems) {
 
-    /** The widest value for which the next column is aligned. */
+    /** Longer values do not widen the value column. */
     private static final int MAX_ALIGNED_VALUE_WIDTH = 48;
 
     /**
-     * Makes the report for this host.
+     * Resolves and validates the settings.
      *
-     * @param discovery reads etcd's settings from the given unit; not called if the unit name is malformed
+     * @param discovery reads etcd's settings from the given unit; not called if the unit name is invalid
      */
     public static ConfigReport of(
             SettingValues configured, Function<UnitName, EtcdDiscovery.DiscoveryResult> discovery) {
@@ -64,7 +64,7 @@ public record ConfigReport(
         return new ConfigReport(values, parser.errors(), config, discovered, discovered.problems());
     }
 
-    /** This report, plus the problems of the certificates, which this reads and checks. */
+    /** Checks the certificates, and returns a copy with their problems added. */
     public ConfigReport withCertificates(Clock clock) {
         Instant now = clock.instant();
         List<ConfigProblem> allProblems = new ArrayList<>(problems);
@@ -82,7 +82,7 @@ public record ConfigReport(
                 allProblems.stream().distinct().toList());
     }
 
-    /** This report, plus the problems of etcd's next start. */
+    /** Returns a copy with the preflight findings added. */
     public ConfigReport withPreflight(PreflightReport preflight) {
         Stream<ConfigProblem> findings = preflight.findings().stream()
                 .map(finding -> new ConfigProblem(
@@ -115,8 +115,7 @@ public record ConfigReport(
                     .map(CertificateFile::file)
                     .filter(certificate -> !CertificateInfo.isSignedBy(certificate, ca))
                     .ifPresent(certificate -> problems.add(ConfigProblem.blocking(
-                            "etcd's certificate " + certificate + " is not signed by a CA in " + ca
-                                    + ", which the agent verifies it with",
+                            "etcd's certificate " + certificate + " is not signed by a CA in " + ca,
                             "Set ETCD_AGENT_CACERT in /etc/default/etcd-agent to the CA that signs server"
                                     + " certificates, and ETCD_AGENT_CERT and ETCD_AGENT_KEY to a client certificate"
                                     + " and its key")));
@@ -131,32 +130,30 @@ public record ConfigReport(
         if (ReadAccess.isWorldReadable(key)) {
             problems.add(ConfigProblem.warning(
                     "The TLS listener's private key " + key
-                            + " is not secret: everybody on this host may read it, and whoever has it can impersonate"
-                            + " this agent",
-                    "Run: chmod o= " + key + "; if anybody may have read it, issue a new key and certificate"));
+                            + " is world-readable, so any local user can impersonate this agent",
+                    "Replace the key if it may have been exposed. To restrict access, run: chmod o= " + key));
         }
         problems.addAll(ConfigWarnings.checkAuthorities(
                 CertificateFile.read(listener.files().clientCa()), now));
         return problems;
     }
 
-    /** Whether a later report may know more, when etcd runs. At boot etcd and the agent start at the same time. */
+    /** Returns whether discovery should be repeated once etcd is running. At boot, both services start concurrently. */
     public boolean isProvisional() {
         return !values.isSet(Setting.ENDPOINT) && discovered.isProvisional();
     }
 
-    /** Whether the agent must restart to reach etcd, according to a configuration that was found while etcd runs. */
+    /** Returns whether the connection settings differ from those discovered later, so that the agent must restart. */
     public boolean isOutdatedBy(AgentConfig latestConfig) {
-        return config.filter(current -> current.endpoint().equals(latestConfig.endpoint())
-                        && current.tls().equals(latestConfig.tls()))
-                .isEmpty();
+        if (config.isEmpty()) {
+            return true;
+        }
+        AgentConfig current = config.get();
+        return !current.endpoint().equals(latestConfig.endpoint())
+                || !current.tls().equals(latestConfig.tls());
     }
 
-    /**
-     * Reads the files for TLS and for the login, as a running agent does when it needs them.
-     *
-     * @return this report, plus the problems with these files
-     */
+    /** Loads the TLS and password files as the agent would, and returns a copy with their problems added. */
     public ConfigReport withFileChecks() {
         Stream<ConfigProblem> fileProblems = config.stream()
                 .flatMap(agentConfig -> Stream.of(
@@ -166,14 +163,15 @@ public record ConfigReport(
                                 .tlsListener()
                                 .flatMap(listener -> listener.files().validate())
                                 .map(error -> ConfigProblem.blocking(
-                                        "The TLS listener stays closed until its files can be used: " + error,
-                                        "See ETCD_AGENT_LISTEN_CERT, _KEY and _CACERT in /etc/default/etcd-agent"))))
+                                        "The TLS listener cannot start: " + error,
+                                        "Check ETCD_AGENT_LISTEN_CERT, ETCD_AGENT_LISTEN_KEY and ETCD_AGENT_LISTEN_CACERT"
+                                                + " in /etc/default/etcd-agent"))))
                 .flatMap(Optional::stream);
         Stream<ConfigProblem> userMismatch = discovered.unitUser().stream()
                 .filter(user -> !user.equals(currentUser()))
                 .map(user -> ConfigProblem.warning(
                         "This check runs as " + currentUser() + ", but the agent runs as " + user
-                                + ", who may not be able to read the same files",
+                                + ", so file permissions may differ",
                         "Run: sudo -u " + user + " etcd-agent --check-config"));
         List<ConfigProblem> allProblems = Stream.of(problems.stream(), fileProblems, userMismatch)
                 .flatMap(stream -> stream)
@@ -190,12 +188,12 @@ public record ConfigReport(
         }
     }
 
-    /** Whether the agent can do its work. */
+    /** Returns whether there are no errors and no blocking problems. */
     public boolean isValid() {
         return errors.isEmpty() && problems.stream().noneMatch(ConfigProblem::blocking);
     }
 
-    /** Prints each value and its source, what is known about the member, and then the problems, but not the errors. */
+    /** Prints the settings, the discovered etcd configuration and the problems. Errors are left to the caller. */
     public void print(PrintStream out) {
         List<List<String>> rows = new ArrayList<>();
         for (Setting setting : Setting.values()) {
@@ -207,20 +205,20 @@ public record ConfigReport(
             addRow(rows, "name", Optional.of(etcd.name()));
             addRow(rows, "data directory", Optional.of(etcd.dataDirectory()));
             addRow(rows, "WAL directory", etcd.path("wal-dir"));
-            addRow(rows, "listens for clients", urls(etcd, "listen-client-urls"));
-            addRow(rows, "advertises to clients", urls(etcd, "advertise-client-urls"));
-            addRow(rows, "advertises to peers", urls(etcd, "initial-advertise-peer-urls"));
+            addRow(rows, "listen client URLs", urls(etcd, "listen-client-urls"));
+            addRow(rows, "advertise client URLs", urls(etcd, "advertise-client-urls"));
+            addRow(rows, "advertise peer URLs", urls(etcd, "initial-advertise-peer-urls"));
             addRow(rows, "initial cluster", etcd.get("initial-cluster"));
             addRow(rows, "initial cluster state", etcd.get("initial-cluster-state"));
-            addRow(rows, "certificate", member.serverCertificate().flatMap(served -> etcd.path("cert-file")));
+            addRow(rows, "certificate", member.serverCertificate().flatMap(ignored -> etcd.path("cert-file")));
         });
         int nameWidth = rows.stream().mapToInt(row -> row.get(0).length()).max().orElse(0);
-        int value = rows.stream()
+        int valueWidth = rows.stream()
                 .mapToInt(row -> row.get(1).length())
                 .filter(length -> length <= MAX_ALIGNED_VALUE_WIDTH)
                 .max()
                 .orElse(0);
-        String format = "%-" + nameWidth + "s  %-" + value + "s  %s%n";
+        String format = "%-" + nameWidth + "s  %-" + valueWidth + "s  %s%n";
         rows.forEach(row -> out.printf(format, row.toArray()));
         problems.forEach(problem -> out.println((problem.blocking() ? "PROBLEM  " : "warning  ") + problem.describe()));
     }
@@ -231,7 +229,7 @@ public record ConfigReport(
     }
 
     private static void addRow(List<List<String>> rows, String name, Optional<? extends SourcedValue<?>> setting) {
-        setting.ifPresent(value -> rows.add(List.of(
-                "etcd: " + name, value.certain() ? String.valueOf(value.value()) : "not known", value.source())));
+        setting.ifPresent(value -> rows.add(
+                List.of("etcd: " + name, value.certain() ? String.valueOf(value.value()) : "unknown", value.source())));
     }
 }

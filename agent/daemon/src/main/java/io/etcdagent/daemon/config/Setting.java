@@ -2,51 +2,39 @@ package io.etcdagent.daemon.config;
 
 import io.etcdagent.daemon.checks.Check;
 
-/**
- * All settings. Each one is set by the environment variable {@code ETCD_AGENT_} plus its name here, such as
- * {@code ETCD_AGENT_SOCKET}.
- */
+/** The agent's settings. Each is read from the environment variable {@code ETCD_AGENT_<name>}. */
 public enum Setting {
-    SOCKET("/run/etcd-agent/agent.sock", "the control socket, for etcd-agentctl and curl"),
-    STATE_DIR("/var/lib/etcd-agent", "the agent's state directory: journal, members last seen"),
-    PREFIX("/etcd-agent", "key prefix in etcd for the lock, the disruption record and the rollouts of the agents"),
-    ENDPOINT("", "client URL of the etcd member on this node"),
-    CACERT("", "CA certificates to verify etcd's certificate with (PEM)"),
-    CERT("", "the agent's client certificate (PEM)"),
-    KEY("", "the key of that certificate (PEM)"),
-    ETCD_USER("", "the agent's user in etcd, if authentication is on; else its certificate's common name is used"),
-    ETCD_PASSWORD_FILE("", "file with that user's password in the first line; only owner and group may read it"),
-    UNIT("etcd.service", "the systemd unit that runs etcd"),
-    HEALTH_INTERVAL("5", "seconds between two checks of unit, member and cluster"),
-    VERIFY_TIMEOUT("300", "seconds that a restarted member has to catch up before the restart counts as failed"),
-    HOOK_TIMEOUT("600", "seconds that a step between stop and start may take before it is killed and etcd started"),
-    BACKUP_INTERVAL(
-            "",
-            "how often the cluster makes a backup, such as 6h, by one of the agents that have this setting; only when"
-                    + " asked unless set"),
-    BACKUP_DIR("", "directory for this node's backups; backups in the state directory if unset"),
+    SOCKET("/run/etcd-agent/agent.sock", "Path of the control socket."),
+    STATE_DIR("/var/lib/etcd-agent", "Directory for the agent's state, such as operation checkpoints."),
+    PREFIX("/etcd-agent", "Key prefix in etcd for the restart lock, the disruption record and rollouts."),
+    ENDPOINT("", "Client URL of the local etcd member."),
+    CACERT("", "CA bundle for verifying etcd's certificate (PEM)."),
+    CERT("", "Client certificate for connecting to etcd (PEM)."),
+    KEY("", "Private key of the client certificate (PEM)."),
+    ETCD_USER("", "User name for etcd authentication. If unset, etcd uses the client certificate's CN."),
+    ETCD_PASSWORD_FILE("", "File whose first line is the password of that user. Must not be world-readable."),
+    UNIT("etcd.service", "The systemd unit that runs etcd."),
+    HEALTH_INTERVAL("5", "Interval between health checks, in seconds."),
+    VERIFY_TIMEOUT("300", "Time for a restarted member to become healthy and catch up, in seconds."),
+    HOOK_TIMEOUT("600", "Time limit for a restart hook, in seconds. After that it is killed and etcd is started."),
+    BACKUP_INTERVAL("", "Backup interval, such as 6h. The agents that have this setting take turns."),
+    BACKUP_DIR("", "Directory for the backups taken on this host."),
     BACKUP_RETENTION(
             "4,2d",
-            "which backups this node keeps: so many of the newest, and all that are younger than this; older ones are"
-                    + " deleted after the next good backup"),
-    LISTEN(
-            "",
-            "address and port, such as 10.0.0.1:2390 or [::]:2390, to serve the API on over mutual TLS for controllers"
-                    + " on other machines; not served unless set"),
-    LISTEN_CERT("", "the listener's certificate with its intermediate certificates (PEM); reloaded when it changes"),
-    LISTEN_KEY("", "the key of that certificate (PEM)"),
-    LISTEN_CACERT("", "CA certificates to verify client certificates with (PEM)"),
+            "Retention as COUNT,AGE: keep the latest COUNT backups and all newer than AGE. Applied after each"
+                    + " successful backup."),
+    LISTEN("", "Address for remote API access over mutual TLS, such as 10.0.0.1:2390 or [::]:2390."),
+    LISTEN_CERT("", "Server certificate chain of the TLS listener (PEM). Reloaded when it changes."),
+    LISTEN_KEY("", "Private key of the server certificate (PEM)."),
+    LISTEN_CACERT("", "CA bundle for verifying client certificates (PEM)."),
     REMOTE_OBSERVE(
             "",
-            "client certificates that may read health, status, gates, lock and diagnosis (which quotes etcd's log):"
-                    + " names separated by commas, each"
-                    + " cn:NAME, dns:NAME, uri:URI, ip:ADDRESS or email:ADDRESS, without wildcards"),
-    REMOTE_INSPECT("", "client certificates that may also read the data in etcd, in the same form"),
-    REMOTE_OPERATE("", "client certificates that may do everything, in the same form"),
-    METRICS_LISTEN(
-            "",
-            "loopback address and port, such as 127.0.0.1:2391, to serve /metrics on, and nothing else, without TLS"
-                    + " for every user of this host; not served unless set"),
+            "Clients that may read health, status, gates, lock and diagnosis (which quotes etcd's log)."
+                    + " A comma-separated list of cn:NAME, dns:NAME, uri:URI, ip:ADDRESS or email:ADDRESS, without"
+                    + " wildcards."),
+    REMOTE_INSPECT("", "Clients that may also read the data in etcd. Same format as ETCD_AGENT_REMOTE_OBSERVE."),
+    REMOTE_OPERATE("", "Clients with full access. Same format as ETCD_AGENT_REMOTE_OBSERVE."),
+    METRICS_LISTEN("", "Loopback address that serves /metrics without TLS to all local users, such as 127.0.0.1:2391."),
     WARN_DISK_FREE(Check.DISK_FREE),
     WARN_QUOTA_USE(Check.QUOTA_USE),
     WARN_FRAGMENTATION(Check.FRAGMENTATION),
@@ -56,7 +44,7 @@ public enum Setting {
     WARN_RAFT_LAG(Check.RAFT_LAG),
     WARN_CERTIFICATE_EXPIRY(Check.CERTIFICATE_EXPIRY),
     WARN_OPEN_FILES(Check.OPEN_FILES),
-    LOG_LEVEL("info", "error, warn, info or debug");
+    LOG_LEVEL("info", "Log level: error, warn, info or debug.");
 
     static final String VARIABLE_PREFIX = "ETCD_AGENT_";
 
@@ -73,14 +61,11 @@ public enum Setting {
         this(check.defaultThreshold(), check.help() + "; off for never. " + check.rationale());
     }
 
-    /** The environment variable. */
     public String variable() {
         return VARIABLE_PREFIX + name();
     }
 
-    /**
-     * The value if the variable is not set and nothing was found out about etcd that could replace it; empty for none.
-     */
+    /** Returns the value used if the setting is neither set nor discovered, or an empty string if there is none. */
     String defaultValue() {
         return defaultValue;
     }
@@ -89,11 +74,14 @@ public enum Setting {
         return help;
     }
 
-    /** Says what applies if the variable is not set, for operators. */
+    /** Returns the line of {@code --help} that describes the default. */
     public String defaultDescription() {
         return switch (this) {
-            case ENDPOINT, CACERT, CERT, KEY -> "taken from etcd's own configuration unless set";
-            default -> defaultValue.isEmpty() ? "unset by default" : "default: " + defaultValue;
+            case ENDPOINT, CACERT, CERT, KEY -> "Default: discovered from etcd's configuration";
+            case BACKUP_INTERVAL -> "Default: no scheduled backups";
+            case BACKUP_DIR -> "Default: $ETCD_AGENT_STATE_DIR/backups";
+            case LISTEN, METRICS_LISTEN -> "Default: disabled";
+            default -> "Default: " + (defaultValue.isEmpty() ? "none" : defaultValue);
         };
     }
 }

@@ -12,8 +12,8 @@ import java.util.TreeMap;
 import java.util.stream.Collectors;
 
 /**
- * The value of each setting, and where it comes from. The operator's settings win over etcd's own configuration, which
- * wins over the defaults.
+ * Resolves the value and source of each setting. Explicit settings take precedence over values discovered from etcd,
+ * which take precedence over defaults.
  */
 public final class SettingValues {
 
@@ -30,9 +30,9 @@ public final class SettingValues {
     }
 
     /**
-     * These settings, with those from other variables on top.
+     * Returns a copy in which the given variables take precedence.
      *
-     * @param source where the other variables are set, for people
+     * @param source the origin of the overrides, as shown by {@code --check-config}
      */
     public SettingValues overriddenBy(Map<String, String> overrides, String source) {
         Map<String, SourcedValue<String>> merged = new TreeMap<>(variables);
@@ -44,7 +44,7 @@ public final class SettingValues {
         return new SettingValues(merged, member);
     }
 
-    /** These settings, completed by what was found out about the local member. */
+    /** Returns a copy that falls back to the discovered configuration of the local member. */
     SettingValues withMember(Optional<LocalMember> discoveredMember) {
         return new SettingValues(variables, discoveredMember);
     }
@@ -53,7 +53,7 @@ public final class SettingValues {
         return member;
     }
 
-    /** Variables that begin like a setting, but are not one. */
+    /** Returns the {@code ETCD_AGENT_} variables that do not name a setting. */
     List<String> unknownVariables() {
         Set<String> validNames =
                 Arrays.stream(Setting.values()).map(Setting::variable).collect(Collectors.toSet());
@@ -62,31 +62,33 @@ public final class SettingValues {
                 .toList();
     }
 
-    /** Whether an operator has set it to a value that is not empty. */
+    /** Returns whether the setting was explicitly set to a non-empty value. */
     boolean isSet(Setting setting) {
-        return Optional.ofNullable(variables.get(setting.variable()))
-                .filter(value -> !value.value().isEmpty())
-                .isPresent();
+        SourcedValue<String> value = variables.get(setting.variable());
+        return value != null && !value.value().isEmpty();
     }
 
     /**
-     * The value of a setting; empty if it is not set and has no default. An empty value counts as not set, unless there
-     * is a default: then it is malformed.
+     * Returns the effective value, or empty if there is none. An empty variable counts as unset if the setting has no
+     * default. Otherwise it is returned as is, and fails to parse.
      */
     Optional<SourcedValue<String>> get(Setting setting) {
-        return Optional.ofNullable(variables.get(setting.variable()))
-                .filter(value ->
-                        !value.value().isEmpty() || !setting.defaultValue().isEmpty())
-                .or(() -> member.flatMap(localMember -> discoveredValue(setting, localMember)))
-                .or(() -> Optional.of(new SourcedValue<>(setting.defaultValue(), "default"))
-                        .filter(value -> !value.value().isEmpty()));
+        SourcedValue<String> explicitValue = variables.get(setting.variable());
+        boolean hasDefault = !setting.defaultValue().isEmpty();
+        if (explicitValue != null && (hasDefault || !explicitValue.value().isEmpty())) {
+            return Optional.of(explicitValue);
+        }
+        Optional<SourcedValue<String>> defaultValue =
+                hasDefault ? Optional.of(new SourcedValue<>(setting.defaultValue(), "default")) : Optional.empty();
+        return member.flatMap(localMember -> discoveredValue(setting, localMember))
+                .or(() -> defaultValue);
     }
 
     private Optional<SourcedValue<String>> discoveredValue(Setting setting, LocalMember localMember) {
         return switch (setting) {
             case ENDPOINT -> localMember.endpoint().map(url -> url.map(String::valueOf));
             case CACERT -> asText(localMember.ca());
-            // A key from etcd's configuration would not match a certificate that an operator has set.
+            // Certificate and key must come from the same source, or they would not match.
             case CERT -> isSet(Setting.KEY) ? Optional.empty() : asText(localMember.certificate());
             case KEY -> isSet(Setting.CERT) ? Optional.empty() : asText(localMember.key());
             default -> Optional.empty();

@@ -1,4 +1,4 @@
-/** Reads the agent's settings, completes them with what is known about etcd on this host, and checks them. */
+/** Parses and validates the agent's settings, with defaults discovered from etcd's configuration. */
 @NullMarked
 package io.etcdagent.daemon.config;
 

@@ -266,7 +266,7 @@ class AgentConfigTest {
                 "ETCD_AGENT_LOG_LEVEL", "loud"));
 
         List<String> prefixes = List.of(
-                "ETCD_AGENT_SOKET is not a setting",
+                "ETCD_AGENT_SOKET is not a valid setting",
                 "ETCD_AGENT_ENDPOINT is not ",
                 "ETCD_AGENT_SOCKET is not ",
                 "ETCD_AGENT_CERT and ETCD_AGENT_KEY must be set together",
@@ -293,10 +293,10 @@ class AgentConfigTest {
             }
         });
         assertEquals(
-                List.of("an https ETCD_AGENT_ENDPOINT needs ETCD_AGENT_CACERT"),
+                List.of("an https ETCD_AGENT_ENDPOINT requires ETCD_AGENT_CACERT"),
                 errors(Map.of("ETCD_AGENT_ENDPOINT", "https://10.0.0.1:2379")));
         assertEquals(
-                List.of("ETCD_AGENT_CERT needs ETCD_AGENT_CACERT"),
+                List.of("ETCD_AGENT_CERT requires ETCD_AGENT_CACERT"),
                 errors(Map.of("ETCD_AGENT_CERT", "/pki/cert.pem", "ETCD_AGENT_KEY", "/pki/key.pem")));
     }
 
@@ -384,7 +384,7 @@ class AgentConfigTest {
         environment.remove(missing);
 
         assertEquals(
-                List.of("ETCD_AGENT_LISTEN needs ETCD_AGENT_LISTEN_CERT, ETCD_AGENT_LISTEN_KEY and"
+                List.of("ETCD_AGENT_LISTEN requires ETCD_AGENT_LISTEN_CERT, ETCD_AGENT_LISTEN_KEY and"
                         + " ETCD_AGENT_LISTEN_CACERT"),
                 errors(environment));
     }

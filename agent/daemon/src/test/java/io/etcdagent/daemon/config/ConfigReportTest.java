@@ -104,7 +104,7 @@ class ConfigReportTest {
     void listener_worldReadableKey_warns() throws Exception {
         Files.setPosixFilePermissions(key, PosixFilePermissions.fromString("rw-r--r--"));
 
-        assertSingleProblem(false, key + " is not secret: everybody on this host may read it");
+        assertSingleProblem(false, key + " is world-readable");
         assertSingleProblem(false, "chmod o= " + key);
     }
 

@@ -29,13 +29,14 @@ import java.util.Optional;
 import java.util.Random;
 import java.util.function.BooleanSupplier;
 import java.util.function.Predicate;
+import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.Test;
 
 /**
- * Three agents restart, stop and start their members, one by one or in a rollout. A seed decides what they do, and
- * breaks agents, members, links and answers. After each step, the rules S1 to S3 (see {@link Cluster}) are checked, based
- * on what the simulated units and members do and not on what agents report. Once nothing breaks any more, everything
- * must become healthy.
+ * Simulates three agents that restart, stop and start their members, individually or in a rollout. A seed determines
+ * the requests and the faults in agents, members and the network. After every step, the safety invariants (see {@link
+ * Cluster}) are checked against the simulated units and members, not against what the agents report. Once the faults
+ * stop, the cluster must converge to a healthy state.
  */
 class AgentSimulationTest {
 
@@ -43,16 +44,16 @@ class AgentSimulationTest {
 
     private static final int MAX_EVENTS = 14;
 
-    /** How old an agent's knowledge may be when it asks for a stop. */
+    /** The maximum age of the health check on which an agent bases a stop. */
     private static final Duration MAX_CHECK_AGE = Duration.ofSeconds(10);
 
-    /** systemd kills an agent that gives no sign of life for this long (WatchdogSec= of etcd-agent.service). */
+    /** WatchdogSec= of etcd-agent.service. */
     private static final Duration WATCHDOG_TIMEOUT = Duration.ofSeconds(60);
 
-    /** Longer than anything that agents wait for: a rescue timer, a member to verify, a stalled rollout. */
+    /** Exceeds every timeout of the agents: the rescue timer, verification, and a stalled rollout. */
     private static final Duration CONVERGENCE_TIMEOUT = Duration.ofMinutes(30);
 
-    /** One host. Its fields outlive its agents. */
+    /** The state of a host, which survives restarts of its agent. */
     private static final class Host {
         private final Scheduler scheduler;
         private final SimulatedEtcd etcd;
@@ -62,22 +63,20 @@ class AgentSimulationTest {
         private final SimulatedDisk disk;
         private final MemberCache memberCache;
 
-        /** Where the agent looks for its member. */
+        /** The endpoint that the agent is configured with. */
         private URI endpoint;
 
         private SimulatedTime process;
         private Optional<SimulatedAgent> agent = Optional.empty();
 
-        /** How many requests the present agent still has to answer. */
         private int pendingRequests;
 
-        /** Whether the host has a new disk after each boot. */
         private boolean losesDiskOnReboot;
 
-        /** Whether the operator has ever wanted this member to stay down. */
+        /** Whether a stop of this member has ever been requested. */
         private boolean stopRequested;
 
-        /** Whether its next start was made harmful; it may then stay down until the operator starts it. */
+        /** Whether the next start was ever made harmful, in which case the member may stay down until it is started. */
         private boolean hadHarmfulStart;
 
         private Host(Scheduler scheduler, SimulatedEtcd etcd, String name) {
@@ -95,7 +94,7 @@ class AgentSimulationTest {
 
         private void startAgent(SimulatedTime agentProcess, Duration delay) {
             agentProcess.start("main", () -> {
-                scheduler.sleep(delay, "is not there yet");
+                scheduler.sleep(delay, "start delay");
                 SimulatedAgent newAgent = new SimulatedAgent(
                         agentProcess, name, endpoint, etcd, unit, rebootHook, rebootHook::bootId, disk, memberCache);
                 newAgent.start();
@@ -107,7 +106,7 @@ class AgentSimulationTest {
             SimulatedTime oldProcess = process;
             agent = Optional.empty();
             pendingRequests = 0;
-            // Before other threads run: a host never has two agents, even if two threads crash it at the same time.
+            // Replace the process before yielding, so that concurrent crashes cannot leave two agents on a host.
             SimulatedTime newProcess = scheduler.newProcess(name);
             process = newProcess;
             oldProcess.crash();
@@ -133,12 +132,12 @@ class AgentSimulationTest {
             crash(Duration.ofSeconds(1));
         }
 
-        /** Freezes the agent. If that takes too long, systemd kills it. */
+        /** Freezes the agent. systemd kills it if the freeze exceeds the watchdog timeout. */
         private void freeze(Duration duration) {
             SimulatedTime frozenProcess = process;
             if (duration.compareTo(WATCHDOG_TIMEOUT) > 0) {
                 scheduler.newProcess("systemd").start("watchdog", () -> {
-                    scheduler.sleep(WATCHDOG_TIMEOUT, "waits for a sign of life of " + name);
+                    scheduler.sleep(WATCHDOG_TIMEOUT, "watchdog timeout for " + name);
                     if (process == frozenProcess) {
                         crash(Duration.ofSeconds(5));
                     }
@@ -154,7 +153,7 @@ class AgentSimulationTest {
                             .isPresent();
         }
 
-        /** Whether etcd will start again, whatever happens to its agent. */
+        /** Returns whether etcd will be started even if its agent dies, or is allowed to stay down. */
         private boolean isStartGuaranteed() {
             return !unit.isStopped()
                     || unit.isRescueTimerArmed()
@@ -163,7 +162,7 @@ class AgentSimulationTest {
                     || hadHarmfulStart;
         }
 
-        // What operators request. Each request has its own thread of the agent, as in reality.
+        // Operator requests. As in the real agent, each runs on its own thread.
 
         private interface Request {
             void execute(SimulatedAgent agent) throws RequestRefusedException;
@@ -198,7 +197,7 @@ class AgentSimulationTest {
                     .withSettleSeconds((double) settleSeconds)
                     .withHook(hook.orElse(null));
             send(
-                    "asks for a " + kind.wireName(),
+                    "submit " + kind.wireName(),
                     target -> target.operations().submit(request, "op", gateTimeout, Optional.empty()));
         }
 
@@ -209,7 +208,7 @@ class AgentSimulationTest {
         }
 
         private void cancel() {
-            send("cancels", target -> {
+            send("cancel", target -> {
                 Optional<OperationView> running = target.operations().current();
                 if (running.isPresent()) {
                     target.operations().cancel(running.get().id());
@@ -227,7 +226,7 @@ class AgentSimulationTest {
                     .withSettleSeconds(settleSeconds)
                     .withMembers(members.stream().map(host -> host.name).toList())
                     .withFailureBudget(scheduler.random().nextInt(2));
-            send("declares a rollout", target -> target.rollouts().submit(request, "op", Optional.empty()));
+            send("start rollout", target -> target.rollouts().submit(request, "op", Optional.empty()));
         }
 
         private void changeRollout(int choice) {
@@ -237,51 +236,50 @@ class AgentSimulationTest {
                 default -> RolloutState.RUNNING;
             };
             send(
-                    "changes the rollout",
+                    "change rollout state",
                     target -> target.rollouts().change(Optional.empty(), Optional.empty(), targetState, "op", ""));
         }
     }
 
-    /** The cluster, its hosts, and what must hold there. */
+    /** The simulated cluster with its hosts and invariants. */
     private static final class Cluster {
         private final Scheduler scheduler;
         private final Random random;
         private final SimulatedEtcd etcd;
         private final List<Host> hosts = new ArrayList<>();
 
-        /** Whether agents still freeze at the worst moments. */
+        /** Whether agents are randomly frozen just before they stop etcd. */
         private boolean injectFreezes = true;
 
-        /** What is wrong with a stop that an agent has asked for; empty if nothing is. */
-        private String stopViolation = "";
+        /** Set when an agent requests a stop that violates S2. */
+        private @Nullable String stopViolation;
 
         private Cluster(Scheduler scheduler) {
             this.scheduler = scheduler;
             this.random = scheduler.random();
             this.etcd = new SimulatedEtcd(scheduler, HOSTS);
-            scheduler.addInvariant("S1: one member at a time is down on purpose", this::isAtMostOneStopped);
+            scheduler.addInvariant("S1: at most one member is stopped at a time", this::isAtMostOneStopped);
             scheduler.addInvariant(
-                    "S2: a member is stopped only if the others can spare it", () -> stopViolation.isEmpty());
+                    "S2: a member is stopped only after its peers were verified", () -> stopViolation == null);
             scheduler.addInvariant("S3: no member is left down", this::isEveryStartGuaranteed);
             scheduler.addInvariant(
-                    "S6: no agent makes a harmful start",
+                    "S6: no agent performs a harmful start",
                     () -> hosts.stream().noneMatch(host -> host.unit.wasStartedHarmfully()));
             for (String name : HOSTS) {
                 Host host = new Host(scheduler, etcd, name);
-                // The worst moments, for longer than the agent may rely on what it has seen, and for longer than its
-                // lease.
+                // Freeze at the most dangerous points, for longer than a health check or a lease is valid.
                 host.unit.beforeLastCheck(() -> maybeFreeze(host, MAX_CHECK_AGE, Duration.ofSeconds(25)));
                 host.unit.beforeStop(() -> {
                     checkStop(host);
                     maybeFreeze(host, Duration.ofSeconds(20), Duration.ofSeconds(80));
                 });
-                // Any write to a disk can take long.
+                // A disk write can block for a long time, so there must be none between stop and start.
                 host.disk.beforeWrite(checkpoint -> {
                     if (checkpoint.kind() == OperationKind.RESTART
                             && checkpoint.between() == null
                             && host.unit.isAwaitingStartRequest()
                             && !host.hadHarmfulStart) {
-                        throw new IllegalStateException("the agent writes, and its member waits to be started");
+                        throw new IllegalStateException("checkpoint written between stop and start");
                     }
                 });
                 hosts.add(host);
@@ -312,18 +310,18 @@ class AgentSimulationTest {
         }
 
         /**
-         * Checks a stop that an agent asks for right after its last check of the cluster. Nobody can know what happens
-         * after that check. But every other member must have served a read in it, and it must have been recent, under
-         * the agent's own record, and after everything that had to be written down.
+         * Verifies S2 when an agent requests a stop. Every peer must have served a linearizable read recently, after
+         * the agent created its disruption record and after its last checkpoint. What happens after those reads is
+         * beyond the agent's control.
          */
         private void checkStop(Host host) {
             Optional<KeyValue> record = findRecord(host);
             if (record.isEmpty()) {
-                stopViolation = host.name + " is stopped without a record";
+                stopViolation = host.name + " was stopped without a disruption record";
                 return;
             }
             if (!host.disk.isInStopPhase()) {
-                stopViolation = host.name + " is stopped, and its journal does not say so";
+                stopViolation = host.name + " was stopped without a checkpoint of the stop phase";
             }
             long earliestValidRead = Math.max(host.disk.writtenAt(), scheduler.nanos() - MAX_CHECK_AGE.toNanos());
             for (Host peer : hosts) {
@@ -332,10 +330,12 @@ class AgentSimulationTest {
                         .filter(read -> read.receivedAtNanos() >= earliestValidRead)
                         .isPresent();
                 if (peer != host && !servedRead) {
-                    stopViolation = host.name + " is stopped, and " + peer.name + " was not seen well just before";
+                    stopViolation = host.name + " was stopped without a recent read from " + peer.name;
                 }
             }
-            scheduler.record(stopViolation);
+            if (wrongStop != null) {
+                scheduler.record(stopViolation);
+            }
         }
 
         private Optional<KeyValue> findRecord(Host host) {
@@ -352,7 +352,7 @@ class AgentSimulationTest {
             return etcd.stored(SimulatedAgent.KEYS.restartLockQueue()).stream().anyMatch(key -> isWrittenBy(host, key));
         }
 
-        /** Whether an operation on this host wrote the key, which is the record or a place in the queue. */
+        /** Returns whether an operation on the host wrote the given disruption record or lock key. */
         private static boolean isWrittenBy(Host host, KeyValue key) {
             return key.value().contains("\"host\":\"" + host.name + "\"");
         }
@@ -376,11 +376,10 @@ class AgentSimulationTest {
             if (random.nextBoolean()) {
                 scheduler.sleepSteps(random.nextInt(200));
             } else {
-                scheduler.sleep(scheduler.randomLogDuration(Duration.ofSeconds(20)), "lets them work");
+                scheduler.sleep(scheduler.randomLogDuration(Duration.ofSeconds(20)), "let agents run");
             }
         }
 
-        /** Requests something that keeps the agents busy for a while. */
         private void submitRandomOperation() {
             switch (random.nextInt(7)) {
                 case 0 -> randomHost().submit(OperationKind.STOP);
@@ -429,7 +428,7 @@ class AgentSimulationTest {
         }
 
         private void clearFaults() {
-            scheduler.record("from now on nothing breaks");
+            scheduler.record("all faults cleared");
             injectFreezes = false;
             etcd.setLossRate(0);
             etcd.healPartitions();
@@ -440,8 +439,8 @@ class AgentSimulationTest {
         }
 
         /**
-         * Starts the members that were stopped on purpose, even if somebody else has started them already. This
-         * includes a member whose agent has lost its journal with its host, so that only the record shows the stop.
+         * Starts the members that were stopped for maintenance, even if they have been started externally since. This
+         * includes hosts that lost their checkpoint, where only the disruption record shows the stop.
          */
         private void startStoppedMembers() {
             hosts.stream()
@@ -452,14 +451,14 @@ class AgentSimulationTest {
                     .forEach(host -> host.submit(OperationKind.START));
         }
 
-        /** What is not as it should be; empty if all is well. */
-        private String outstandingWork() {
+        /** Describes everything that keeps the cluster from being healthy and idle. */
+        private List<String> outstandingWork() {
             List<String> items = new ArrayList<>();
             for (Host host : hosts) {
                 if (host.agent.isEmpty() || host.process.frozenUntil() > scheduler.nanos()) {
-                    items.add("the agent on " + host.name + " does not run");
+                    items.add("the agent on " + host.name + " is not running");
                 } else if (!host.isIdle()) {
-                    items.add("the agent on " + host.name + " is at work");
+                    items.add("the agent on " + host.name + " is busy");
                 }
                 if (etcd.node(host.name).phase() != Phase.READY) {
                     items.add(host.name + " is " + etcd.node(host.name).phase());
@@ -480,36 +479,35 @@ class AgentSimulationTest {
                     }
                 }
             }
-            return String.join("; ", items);
+            return items;
         }
 
-        /** @param onEachPoll what to do about it while waiting */
         private void awaitConvergence(Runnable onEachPoll) {
             long deadline = scheduler.deadlineAfter(CONVERGENCE_TIMEOUT);
             while (!outstandingWork().isEmpty()) {
                 if (scheduler.nanos() > deadline) {
-                    throw new IllegalStateException("not all is well in the end: " + outstandingWork());
+                    throw new IllegalStateException("the cluster did not converge: " + outstandingWork());
                 }
                 onEachPoll.run();
-                scheduler.sleep(Duration.ofSeconds(2), "waits until all is well");
+                scheduler.sleep(Duration.ofSeconds(2), "await convergence");
             }
         }
 
         /**
-         * In a calm cluster, a restart removes its record before it leaves the queue, even if it is cancelled.
-         * Otherwise the next in the queue could be refused because of a restart that is over.
+         * Without faults, a restart must remove its record before it releases the lock, even if it is canceled.
+         * Otherwise the next restart in the queue could be refused because of a finished one.
          */
         private void restartAll() {
             scheduler.addInvariant(
-                    "no restart leaves its record to the next in the queue",
+                    "a restart removes its record before releasing the lock",
                     () -> hosts.stream().filter(this::hasRecord).allMatch(this::isQueued));
             hosts.forEach(host -> host.submit(OperationKind.RESTART));
             scheduler.waitUntil(
-                    () -> hosts.stream().anyMatch(this::hasRecord), Duration.ofMinutes(1), "lets one begin");
+                    () -> hosts.stream().anyMatch(this::hasRecord), Duration.ofMinutes(1), "await first record");
             scheduler.sleepSteps(random.nextInt(80));
             hosts.stream().filter(this::hasRecord).forEach(Host::cancel);
             while (!hosts.stream().allMatch(Host::isIdle)) {
-                scheduler.sleep(Duration.ofSeconds(1), "waits for the restarts");
+                scheduler.sleep(Duration.ofSeconds(1), "await restarts");
             }
         }
 
@@ -536,7 +534,7 @@ class AgentSimulationTest {
                     .anyMatch(key -> parseRollout(key).state() == RolloutState.RUNNING);
         }
 
-        /** The host whose agent has just recorded that it is its member's turn. */
+        /** Returns the host whose agent has just claimed its turn in the rollout. */
         private Optional<Host> findHostAtStartOfTurn() {
             return etcd.stored(SimulatedAgent.KEYS.rollouts()).stream()
                     .filter(key -> key.value().contains("\"Starting.\""))
@@ -556,13 +554,13 @@ class AgentSimulationTest {
     }
 
     /**
-     * An operator requests something. While the agents are working on it, there are more requests, and things break:
-     * usually a few, so that many schedules can be tried, and sometimes many.
+     * Submits a random operation, followed by a random mix of requests and faults. Most runs have few events, so that
+     * many schedules can be explored.
      */
     static void randomFaultsScenario(Scheduler scheduler) {
         Random random = scheduler.random();
         Cluster cluster = new Cluster(scheduler);
-        scheduler.sleep(Duration.ofSeconds(2), "lets agents start");
+        scheduler.sleep(Duration.ofSeconds(2), "await agent startup");
         cluster.submitRandomOperation();
         cluster.runForRandomTime();
         for (int remaining = random.nextInt(1 + random.nextInt(1 + MAX_EVENTS)); remaining > 0; remaining--) {
@@ -585,13 +583,11 @@ class AgentSimulationTest {
         Scheduler.runMany(2_000, AgentSimulationTest::randomFaultsScenario);
     }
 
-    /**
-     * One restart. While its member is about to go down, or is down, something happens that random faults rarely hit.
-     */
+    /** Restarts one member, and injects a fault around its stop that the random scenario rarely produces. */
     static void rareFaultsScenario(Scheduler scheduler) {
         Cluster cluster = new Cluster(scheduler);
         cluster.injectFreezes = false;
-        scheduler.sleep(Duration.ofSeconds(2), "lets agents start");
+        scheduler.sleep(Duration.ofSeconds(2), "await agent startup");
         Host host = cluster.randomHost();
         SimulatedUnit unit = host.unit;
         int fault = cluster.random.nextInt(4);
@@ -601,11 +597,11 @@ class AgentSimulationTest {
         host.submit(OperationKind.RESTART);
         await(scheduler, () -> fault == 0 ? unit.isStopping() : unit.isStopped(), "stopped");
         switch (fault) {
-            // The next agent finds etcd running, and a stop that is still to come.
+            // The restarted agent finds etcd running with a stop job still queued.
             case 0 -> host.crash(Duration.ofSeconds(1));
-            // Only the rescue timer can help.
+            // Only the rescue timer can start etcd.
             case 1 -> unit.denyStarts();
-            // The same, but the next agent has only the record.
+            // As above, but the restarted agent has only the disruption record.
             case 2 -> {
                 unit.denyStarts();
                 host.disk.wipe();
@@ -618,18 +614,18 @@ class AgentSimulationTest {
                 scheduler,
                 () -> cluster.etcd.node(host.name).phase() == Phase.READY
                         && (fault == 1 || fault == 2 || !cluster.hasRecord(host)),
-                "back");
-        scheduler.sleep(Duration.ofSeconds(30), "sees whether it stays");
+                "healthy");
+        scheduler.sleep(Duration.ofSeconds(30), "check that the member stays up");
     }
 
     /**
-     * A member's next start becomes harmful, before its restart or while it is being stopped, and its agent may die. The
-     * member stays up, or stays down with its record, until the operator has repaired the cause and runs the advised start.
+     * Makes a member's next start harmful, either before its restart or during the stop, and may crash its agent. The
+     * member must stay up, or stay down with its record, until the operator fixes the cause and starts it.
      */
     static void harmfulStartScenario(Scheduler scheduler) {
         Cluster cluster = new Cluster(scheduler);
         cluster.injectFreezes = false;
-        scheduler.sleep(Duration.ofSeconds(5), "lets agents start");
+        scheduler.sleep(Duration.ofSeconds(5), "await agent startup");
         Host host = cluster.randomHost();
         boolean beforeRestart = cluster.random.nextInt(4) == 0;
         Runnable makeStartHarmful = () -> {
@@ -653,10 +649,10 @@ class AgentSimulationTest {
         cluster.hosts.stream()
                 .filter(peer -> peer != host && !beforeRestart)
                 .forEach(peer -> peer.submit(OperationKind.RESTART));
-        scheduler.sleep(Duration.ofMinutes(8), "waits for longer than the rescue timer");
+        scheduler.sleep(Duration.ofMinutes(8), "outlast the rescue timer");
 
-        assertEquals(!beforeRestart, host.unit.isStopped(), "whether the member is down");
-        assertEquals(!beforeRestart, cluster.hasRecord(host), "whether it has a record");
+        assertEquals(!beforeRestart, host.unit.isStopped(), "member is stopped");
+        assertEquals(!beforeRestart, cluster.hasRecord(host), "disruption record exists");
         assertFalse(host.unit.isRescueTimerArmed());
 
         host.unit.setPreflight();
@@ -671,8 +667,8 @@ class AgentSimulationTest {
     }
 
     private static void await(Scheduler scheduler, BooleanSupplier condition, String description) {
-        // A minute longer than the rescue timer takes.
-        if (!scheduler.waitUntil(condition, Duration.ofMinutes(6), "waits until the member is", description)) {
+        // One minute longer than the rescue timer.
+        if (!scheduler.waitUntil(condition, Duration.ofMinutes(6), "await member state", description)) {
             throw new IllegalStateException("the member is not " + description + " after six minutes");
         }
     }
@@ -682,21 +678,17 @@ class AgentSimulationTest {
         Scheduler.runMany(20, AgentSimulationTest::rareFaultsScenario);
     }
 
-    /**
-     * Its agent dies before it has stopped anything, and systemd tells the next one nothing. So no agent can continue.
-     */
+    /** The agent crashes before the stop, and every systemctl call of its successor fails. */
     @Test
     void rollout_agentCannotResumeTurn_pauses() {
         Scheduler.runMany(5, scheduler -> {
             Cluster cluster = new Cluster(scheduler);
             cluster.injectFreezes = false;
             while (cluster.findHostAtStartOfTurn().isEmpty()) {
-                scheduler.sleep(Duration.ofSeconds(5), "lets agents start");
+                scheduler.sleep(Duration.ofSeconds(5), "await agent startup");
                 cluster.hosts.get(0).declareRollout(cluster.hosts, Optional.empty());
                 scheduler.waitUntil(
-                        () -> cluster.findHostAtStartOfTurn().isPresent(),
-                        Duration.ofSeconds(20),
-                        "waits until one begins");
+                        () -> cluster.findHostAtStartOfTurn().isPresent(), Duration.ofSeconds(20), "await first turn");
             }
             Host first = cluster.findHostAtStartOfTurn().orElseThrow();
             first.unit.failNextCalls(Integer.MAX_VALUE);
@@ -704,14 +696,14 @@ class AgentSimulationTest {
             long deadline = scheduler.deadlineAfter(Duration.ofMinutes(20));
             while (cluster.isRolloutRunning()) {
                 if (scheduler.nanos() > deadline) {
-                    throw new IllegalStateException("the rollout waits for " + first.name + " without a word");
+                    throw new IllegalStateException("the rollout is stuck on " + first.name + " and was not paused");
                 }
-                scheduler.sleep(Duration.ofSeconds(10), "waits until it is paused");
+                scheduler.sleep(Duration.ofSeconds(10), "await pause");
             }
         });
     }
 
-    /** It must stay healthy for six minutes, and has five to become healthy. Its agent dies meanwhile. */
+    /** The settle time of six minutes exceeds the verify timeout of five, and the agent crashes while settling. */
     @Test
     void rollout_longSettleTimeAndAgentCrash_succeeds() {
         Scheduler.runMany(5, scheduler -> {
@@ -719,17 +711,17 @@ class AgentSimulationTest {
             cluster.injectFreezes = false;
             Host host = cluster.randomHost();
             while (!cluster.isRolloutRunning()) {
-                scheduler.sleep(Duration.ofSeconds(5), "lets agents start");
+                scheduler.sleep(Duration.ofSeconds(5), "await agent startup");
                 host.declareRollout(List.of(host), Optional.empty(), 360);
-                scheduler.waitUntil(cluster::isRolloutRunning, Duration.ofSeconds(20), "waits until it is declared");
+                scheduler.waitUntil(cluster::isRolloutRunning, Duration.ofSeconds(20), "await rollout");
             }
             scheduler.waitUntil(
                     () -> cluster.findRecord(host)
                             .filter(key -> key.value().contains("\"phase\":\"verify\""))
                             .isPresent(),
                     Duration.ofMinutes(2),
-                    "waits until etcd was started");
-            scheduler.sleep(scheduler.randomLogDuration(Duration.ofMinutes(5)), "lets it settle");
+                    "await verify phase");
+            scheduler.sleep(scheduler.randomLogDuration(Duration.ofMinutes(5)), "let the member settle");
             host.crash(Duration.ofSeconds(1));
             cluster.awaitConvergence(() -> {});
 
@@ -743,13 +735,13 @@ class AgentSimulationTest {
         });
     }
 
-    /** One after the other, and each once, although every agent ends with its host. */
+    /** Each reboot also kills the agent that is running the rollout step. */
     @Test
     void rollout_rebootHook_rebootsEachHostOnce() {
         assertRebootRollout(false, boots -> boots.equals(List.of("boot 2", "boot 2", "boot 2")));
     }
 
-    /** Otherwise it would be rebooted forever. */
+    /** Otherwise the host would be rebooted in an endless loop. */
     @Test
     void rollout_checkpointLostInReboot_doesNotRebootAgain() {
         assertRebootRollout(true, boots -> boots.contains("boot 2") && !boots.contains("boot 3"));
@@ -761,9 +753,9 @@ class AgentSimulationTest {
             cluster.injectFreezes = false;
             cluster.hosts.forEach(host -> host.losesDiskOnReboot = loseDisks);
             while (!cluster.isRolloutRunning()) {
-                scheduler.sleep(Duration.ofSeconds(5), "lets agents start");
+                scheduler.sleep(Duration.ofSeconds(5), "await agent startup");
                 cluster.hosts.get(0).declareRollout(cluster.hosts, Optional.of(OperationRequest.REBOOT));
-                scheduler.waitUntil(cluster::isRolloutRunning, Duration.ofSeconds(20), "waits until it is declared");
+                scheduler.waitUntil(cluster::isRolloutRunning, Duration.ofSeconds(20), "await rollout");
             }
             cluster.awaitConvergence(() -> {});
             List<String> boots =
@@ -772,7 +764,7 @@ class AgentSimulationTest {
         });
     }
 
-    /** At the same moment, as after automatic upgrades in one night. */
+    /** All hosts request the lock at once, as after unattended upgrades. */
     @Test
     void rebootLock_concurrentRequests_areSerialized() {
         Scheduler.runMany(5, scheduler -> {
@@ -780,13 +772,13 @@ class AgentSimulationTest {
             cluster.injectFreezes = false;
             while (cluster.hosts.stream().anyMatch(Host::isInFirstBoot)) {
                 cluster.hosts.stream().filter(Host::isInFirstBoot).forEach(cluster::rebootOrRequestLock);
-                scheduler.sleep(Duration.ofSeconds(5), "waits for the next reboot");
+                scheduler.sleep(Duration.ofSeconds(5), "await next reboot");
             }
             cluster.awaitConvergence(() -> {});
         });
     }
 
-    /** The settings of its agent may have been copied from that host. */
+    /** This happens when an agent's configuration is copied from another host. */
     @Test
     void wrongEndpoint_doesNotRemovePeerRecord() {
         Scheduler.runMany(5, scheduler -> {
@@ -796,20 +788,18 @@ class AgentSimulationTest {
             Host misconfigured = cluster.hosts.get(1);
             misconfigured.endpoint = lockHolder.endpoint;
             misconfigured.crash(Duration.ofSeconds(1));
-            scheduler.sleep(Duration.ofSeconds(5), "lets agents start");
+            scheduler.sleep(Duration.ofSeconds(5), "await agent startup");
             lockHolder.submit(OperationKind.REBOOT_LOCK);
             assertTrue(scheduler.waitUntil(
-                    () -> cluster.canReboot(lockHolder),
-                    Duration.ofMinutes(2),
-                    "waits until the host may be rebooted"));
+                    () -> cluster.canReboot(lockHolder), Duration.ofMinutes(2), "await reboot lock"));
 
-            scheduler.sleep(Duration.ofMinutes(1), "lets the other agent look");
+            scheduler.sleep(Duration.ofMinutes(1), "let the misconfigured agent run");
 
             assertTrue(cluster.canReboot(lockHolder));
         });
     }
 
-    /** Otherwise a failure could not be reproduced. Messages differ, because operations have random ids. */
+    /** Required to reproduce failures. Messages are not compared, because operation IDs are random. */
     @Test
     void sameSeed_producesSameTrace() {
         assertEquals(traceWithoutMessages(1), traceWithoutMessages(1));

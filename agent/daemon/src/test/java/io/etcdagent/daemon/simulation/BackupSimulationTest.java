@@ -1,6 +1,7 @@
 package io.etcdagent.daemon.simulation;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.backup.BackupFiles;
@@ -15,18 +16,18 @@ import java.util.Optional;
 import org.junit.jupiter.api.Test;
 
 /**
- * Three agents make the backups of their cluster, while the agent whose turn it is dies, clocks jump, disks are full
- * and the leader changes. In each interval there must be exactly one backup.
+ * Simulates scheduled backups by three agents under agent crashes, clock jumps, full disks and leader changes. Exactly
+ * one backup must be taken per interval.
  */
 class BackupSimulationTest {
 
     private static final List<String> HOSTS = List.of("host1", "host2", "host3");
     private static final Duration INTERVAL = Duration.ofMinutes(3);
 
-    /** Until the lease of a dead agent has expired, and each other agent has waited for those before it. */
+    /** Covers the expiry of a dead agent's lease, plus the delay of each agent behind those ranked before it. */
     private static final Duration TAKEOVER_TIMEOUT = Duration.ofMinutes(2);
 
-    /** The disk of a host, and its agent. Its fields outlive its agents. */
+    /** A host with a fake backup directory. Its state survives restarts of its agent. */
     private static final class Host extends BackupFiles {
         private final Cluster cluster;
         private final String name;
@@ -52,7 +53,7 @@ class BackupSimulationTest {
         private SimulatedTime startAgent(Duration delay) {
             SimulatedTime agentProcess = cluster.scheduler.newProcess(name);
             agentProcess.start("main", () -> {
-                cluster.scheduler.sleep(delay, "is not there yet");
+                cluster.scheduler.sleep(delay, "start delay");
                 SimulatedAgent agent = new SimulatedAgent(
                         agentProcess,
                         name,
@@ -95,7 +96,7 @@ class BackupSimulationTest {
             long startNanos = cluster.scheduler.nanos();
             backingUp = true;
             cluster.scheduler.sleep(
-                    cluster.scheduler.randomDuration(Duration.ofSeconds(2), Duration.ofSeconds(40)), "makes a backup");
+                    cluster.scheduler.randomDuration(Duration.ofSeconds(2), Duration.ofSeconds(40)), "take backup");
             backingUp = false;
             cluster.completed.add(new CompletedBackup(name, startNanos));
             return new Backup(Path.of("/backups/one"), process.now(), 1, 1, false);
@@ -126,16 +127,14 @@ class BackupSimulationTest {
         private void awaitBackupStarted() {
             assertTrue(
                     scheduler.waitUntil(
-                            () -> activeHost().isPresent(),
-                            INTERVAL.plus(TAKEOVER_TIMEOUT),
-                            "waits for the next backup"),
-                    "nobody makes a backup");
+                            () -> activeHost().isPresent(), INTERVAL.plus(TAKEOVER_TIMEOUT), "await backup start"),
+                    "no backup was started");
         }
 
         private void awaitBackupCount(int count) {
             assertTrue(
-                    scheduler.waitUntil(() -> completed.size() >= count, TAKEOVER_TIMEOUT, "waits for the backup"),
-                    "nobody takes over");
+                    scheduler.waitUntil(() -> completed.size() >= count, TAKEOVER_TIMEOUT, "await backup"),
+                    "no agent completed the backup");
         }
 
         private Host randomHost() {
@@ -201,7 +200,7 @@ class BackupSimulationTest {
             cluster.awaitBackupStarted();
             cluster.awaitBackupCount(1);
             cluster.hosts.forEach(host -> host.diskFull = true);
-            scheduler.sleep(INTERVAL.multipliedBy(2), "has no room");
+            scheduler.sleep(INTERVAL.multipliedBy(2), "all disks full");
             assertEquals(1, cluster.completed.size());
 
             cluster.randomHost().diskFull = false;
@@ -209,7 +208,7 @@ class BackupSimulationTest {
         });
     }
 
-    /** Otherwise one lost disk could take all backups of the followers with it. */
+    /** Otherwise the loss of one disk could destroy all backups. */
     @Test
     void backup_alternatesBetweenFollowers() {
         Scheduler.runMany(10, scheduler -> {
@@ -221,7 +220,7 @@ class BackupSimulationTest {
             String leader = cluster.etcd.leader().orElseThrow();
             List<String> backupHosts =
                     cluster.completed.stream().map(CompletedBackup::host).toList();
-            assertTrue(!backupHosts.contains(leader), backupHosts + " with leader " + leader);
+            assertFalse(backupHosts.contains(leader), backupHosts + " with leader " + leader);
             assertEquals(backupHosts.get(0), backupHosts.get(2));
             assertEquals(backupHosts.get(1), backupHosts.get(3));
             assertEquals(2, backupHosts.stream().distinct().count());
@@ -236,7 +235,7 @@ class BackupSimulationTest {
             cluster.awaitBackupCount(1);
             cluster.etcd.stop("host1");
             cluster.etcd.stop("host2");
-            scheduler.sleep(INTERVAL.multipliedBy(3), "has no quorum");
+            scheduler.sleep(INTERVAL.multipliedBy(3), "no quorum");
             assertEquals(1, cluster.completed.size());
 
             HOSTS.forEach(cluster.etcd::start);

@@ -20,8 +20,8 @@ import java.util.Random;
 import org.junit.jupiter.api.Test;
 
 /**
- * Three agents take turns with the restart lock and the disruption record, while everything breaks around them. Two of
- * them must never work at the same time, and in the end each must have had a turn.
+ * Simulates three agents that compete for the restart lock and the disruption record under random faults. At most one
+ * may be in the critical section at a time, and each must enter it again once the faults stop.
  */
 class RestartLockSimulationTest {
 
@@ -31,17 +31,16 @@ class RestartLockSimulationTest {
 
     private static final Keys KEYS = new Keys("/etcd-agent");
 
-    /** One host. Its fields outlive its agents. */
+    /** The state of a host, which survives restarts of its agent. */
     private static final class Host {
         private final Scheduler scheduler;
         private final SimulatedEtcd etcd;
         private final String name;
         private SimulatedTime agent;
 
-        /** The claim that the present agent holds, or believes to hold. */
+        /** The claim that the current agent believes it holds. */
         private Optional<RestartLock.Claim> claim = Optional.empty();
 
-        /** Whether this host is doing what only one may do at a time. */
         private boolean inCriticalSection;
 
         private int completedRounds;
@@ -56,7 +55,7 @@ class RestartLockSimulationTest {
         private SimulatedTime startAgent(Duration delay) {
             SimulatedTime process = scheduler.newProcess(name);
             process.start("work", () -> {
-                scheduler.sleep(delay, "is not there yet");
+                scheduler.sleep(delay, "start delay");
                 runAgent(process);
             });
             return process;
@@ -87,34 +86,36 @@ class RestartLockSimulationTest {
                     removeStaleRecord(record);
                     long removedToken = runCriticalSection(lock, record);
                     if (scheduler.random().nextInt(4) == 0) {
-                        // A removal without an answer is sent again. By then the next host may have its own record.
-                        scheduler.sleep(Duration.ofSeconds(3), "gets no answer");
+                        // Simulates a retry after a lost response. Another host may have created its own record by
+                        // then.
+                        scheduler.sleep(Duration.ofSeconds(3), "lost response");
                         record.clear(removedToken);
                     }
                 } catch (CoordinationException e) {
-                    scheduler.record("gives up this turn: " + e.getMessage());
+                    scheduler.record("round failed: " + e.getMessage());
                 } catch (InterruptedException e) {
                     throw new IllegalStateException(e);
                 }
-                scheduler.sleep(Duration.ofSeconds(1), "rests");
+                scheduler.sleep(Duration.ofSeconds(1), "idle");
             }
         }
 
-        /** @return the token of the record that this turn has written and removed */
+        /** Runs one round, and returns the token of the record that it created and removed. */
         private long runCriticalSection(RestartLock lock, DisruptionRecord record)
                 throws CoordinationException, InterruptedException {
             try (RestartLock.Claim newClaim = lock.join(disruption())) {
                 newClaim.await(new WaitForever());
                 claim = Optional.of(newClaim);
                 try {
-                    // An agent that does not check the record first must still be kept from working by it.
+                    // The record must also exclude an agent that does not read it first.
                     boolean checksRecord = scheduler.random().nextBoolean();
                     while (checksRecord && record.read().isPresent() && !newClaim.isLost()) {
-                        scheduler.sleep(Duration.ofSeconds(1), "waits until nobody is at work");
+                        scheduler.sleep(Duration.ofSeconds(1), "await record removal");
                     }
                     DisruptionRecord.StoredDisruption created = record.create(newClaim.createKey(), disruption());
                     inCriticalSection = true;
-                    scheduler.sleep(scheduler.randomDuration(Duration.ZERO, Duration.ofSeconds(40)), "is at work");
+                    scheduler.sleep(
+                            scheduler.randomDuration(Duration.ZERO, Duration.ofSeconds(40)), "critical section");
                     inCriticalSection = false;
                     completedRounds++;
                     record.clear(created.token());
@@ -125,7 +126,7 @@ class RestartLockSimulationTest {
             }
         }
 
-        /** The record shows which host was working when its agent died or lost the answers to its writes. */
+        /** Removes the record that this host left behind after a crash or a lost response. */
         private void removeStaleRecord(DisruptionRecord record) throws CoordinationException {
             Optional<DisruptionRecord.StoredDisruption> stored = record.read();
             if (stored.isPresent() && stored.get().disruption().host().equals(name)) {
@@ -163,10 +164,10 @@ class RestartLockSimulationTest {
         SimulatedEtcd etcd = new SimulatedEtcd(scheduler, HOSTS);
         List<Host> hosts = new ArrayList<>();
         scheduler.addInvariant(
-                "one at work at a time",
+                "at most one host is in the critical section",
                 () -> hosts.stream().filter(host -> host.inCriticalSection).count() <= 1);
         scheduler.addInvariant(
-                "one who may trust the lock",
+                "at most one agent believes it holds the lock",
                 () -> hosts.stream().filter(Host::holdsLock).count() <= 1);
         HOSTS.forEach(name -> hosts.add(new Host(scheduler, etcd, name)));
 
@@ -174,7 +175,7 @@ class RestartLockSimulationTest {
             if (scheduler.random().nextBoolean()) {
                 scheduler.sleepSteps(scheduler.random().nextInt(60));
             } else {
-                scheduler.sleep(scheduler.randomDuration(Duration.ZERO, Duration.ofSeconds(30)), "lets them work");
+                scheduler.sleep(scheduler.randomDuration(Duration.ZERO, Duration.ofSeconds(30)), "let agents run");
             }
             injectRandomFault(scheduler, etcd, hosts);
         }
@@ -189,8 +190,8 @@ class RestartLockSimulationTest {
                         () -> hosts.stream()
                                 .allMatch(host -> host.completedRounds > initialRounds[hosts.indexOf(host)]),
                         Duration.ofMinutes(15),
-                        "waits until everybody has had a turn"),
-                "somebody waits in vain");
+                        "await progress on all hosts"),
+                "a host was starved");
     }
 
     private static void injectRandomFault(Scheduler scheduler, SimulatedEtcd etcd, List<Host> hosts) {

@@ -1,7 +1,6 @@
 package io.etcdagent.daemon.simulation;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
-import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import java.io.ByteArrayOutputStream;
@@ -26,16 +25,16 @@ import org.junit.jupiter.api.condition.EnabledIfSystemProperty;
 import org.junit.jupiter.api.io.TempDir;
 
 /**
- * Removes safety rules from the shipped code, one at a time, and reports how many schedules the simulation needs to
- * notice that. What it does not notice, it does not prove either. Rules whose loss another rule makes up for are not
- * included. They have their own tests.
+ * Mutation test of the simulation: removes safety rules from the shipped code one at a time, and verifies that the
+ * simulation detects each removal. Rules that are backed up by a redundant rule are not listed and have their own
+ * tests.
  *
  * <p>Every test run checks that the mutations still apply and compile. Simulating them takes minutes, and requires
  * {@code -Dsimulation.rules=all} (as in {@code packaging/test.sh --all}) or a substring of the rule names.
  */
 class SafetyRulesTest {
 
-    /** Relative to the directory of the module, where its tests run. */
+    /** Relative to the module directory, which is the working directory of the tests. */
     private static final Path SOURCE_ROOT = Path.of("src/main/java/io/etcdagent/daemon");
 
     private static final int MAX_SCHEDULES = 2_000;
@@ -57,10 +56,10 @@ class SafetyRulesTest {
     }
 
     /**
-     * Code that is replaced.
+     * A replacement in a source file.
      *
-     * @param type the class without the common package, such as {@code operation/SafeStop}
-     * @param code must occur exactly once; spaces and line ends do not count
+     * @param type the class, relative to {@link #SOURCE_ROOT}, such as {@code operation/SafeStop}
+     * @param code the code to replace, which must occur exactly once, ignoring whitespace
      */
     private record Mutation(String type, String code, String replacement) {
 
@@ -90,9 +89,9 @@ class SafetyRulesTest {
     }
 
     /**
-     * A rule, and how to remove it.
+     * A safety rule and the mutations that remove it.
      *
-     * @param simulation the simulation that must notice
+     * @param simulation the simulation that must detect the removal
      */
     private record Rule(String name, Simulation simulation, List<Mutation> mutations) {
 
@@ -102,63 +101,63 @@ class SafetyRulesTest {
     }
 
     private static final List<Rule> RULES = List.of(
-            // The rules that a rewrite breaks first.
+            // The rules that a refactoring is most likely to break.
             new Rule(
-                    "what was begun is undone before the lock is free",
+                    "an aborted restart is undone before the lock is released",
                     Simulation.AGENTS,
                     new Mutation(
                             "operation/RestartOperation",
                             "return run.undo(e);",
                             "stop.releaseLock(); return run.undo(e);")),
             new Rule(
-                    "between stop and start nothing is written",
+                    "no checkpoint is written between stop and start",
                     Simulation.AGENTS,
                     new Mutation("operation/MemberStart", "member.startIfNotRunning();", "")),
             new Rule(
-                    "before the stop a phase that cannot be written is not taken",
+                    "a failed checkpoint before the stop aborts the operation",
                     Simulation.AGENTS,
                     new Mutation(
                             "operation/OperationRun",
                             "catch (OperationStoreException | CoordinationException e) { throw OperationAbortedException.failed(e); }",
                             "catch (OperationStoreException | CoordinationException e) {"
-                                    + " log.warn(\"it is taken all the same\"); }")),
+                                    + " log.warn(\"ignored\"); }")),
             new Rule(
-                    "the stop is written down before the last look",
+                    "the stop phase is checkpointed before the recheck",
                     Simulation.AGENTS,
                     new Mutation(
                             "operation/RestartOperation",
                             "run.enterPhase(Phase.STOP, \"stopping etcd\"); stop.recheckAndCommit();",
                             "stop.recheckAndCommit(); run.enterPhase(Phase.STOP, \"stopping etcd\");")),
             new Rule(
-                    "an agent that cannot start etcd lets the rescue timer elapse",
+                    "the rescue timer is not renewed while starts are refused",
                     Simulation.RARE_FAULTS,
                     new Mutation("operation/MemberStart", "if (!startRefused) {", "{")),
             new Rule(
-                    "a fresh look is one that began after the question",
+                    "a refresh waits for a health check that started after the request",
                     Simulation.AGENTS,
                     new Mutation("cluster/HealthMonitor", "sequence = lastStarted + 1;", "sequence = lastStarted;")),
             new Rule(
-                    "an agent that comes back starts etcd even if it runs",
+                    "crash recovery starts etcd even if the unit is active",
                     Simulation.RARE_FAULTS,
                     new Mutation(
                             "operation/CrashRecovery",
                             "deps.starter().start(); if (cause != null)",
                             "if (!deps.unit().state().isActive()) { deps.starter().start(); } if (cause != null)")),
             new Rule(
-                    "a member is back although there is no space",
+                    "a NOSPACE alarm does not fail the start gates",
                     Simulation.RARE_FAULTS,
                     new Mutation("gates/StartGates", "Set.of(\"NOSPACE\")", "Set.of()")),
 
             // The preflight.
             new Rule(
-                    "a member whose next start is harmful is not stopped",
+                    "a member is not stopped if its next start would be harmful",
                     Simulation.HARMFUL_START,
                     new Mutation(
                             "operation/GateCheck",
                             "gates.add(NextStartGate.checkRestart(deps.preflight().get()));",
                             "")),
             new Rule(
-                    "a harmful start is not made",
+                    "a harmful start is refused",
                     Simulation.HARMFUL_START,
                     new Mutation(
                             "operation/EtcdStarter",
@@ -166,12 +165,12 @@ class SafetyRulesTest {
                             "PreflightReport report = PreflightReport.PASSED;")),
             // The restart lock.
             new Rule(
-                    "the lock is held by the first in the queue",
+                    "only the head of the queue holds the lock",
                     Simulation.LOCK,
                     new Mutation(
                             "coordination/RestartLock", "key.createRevision() < lockKey.createRevision()", "false")),
             new Rule(
-                    "the lock is trusted from when its renewal was sent",
+                    "lease validity is counted from when the keep-alive was sent",
                     Simulation.LOCK,
                     new Mutation(
                             "coordination/RestartLock",
@@ -180,7 +179,7 @@ class SafetyRulesTest {
 
             // The disruption record.
             new Rule(
-                    "nothing is stopped while there is another's record",
+                    "no member is stopped while another operation has the record",
                     Simulation.AGENTS,
                     new Mutation("coordination/DisruptionRecord", ".ifAbsent(keys.disruption());", ";"),
                     new Mutation(
@@ -188,28 +187,28 @@ class SafetyRulesTest {
                             "new RecordState.OwnedByOther(standing.get().describe())",
                             "new RecordState.None()")),
             new Rule(
-                    "only one's own record is removed",
+                    "only the owner removes the record",
                     Simulation.LOCK,
                     new Mutation("coordination/DisruptionRecord", ".ifCreatedAt(keys.disruption(), token)", "")),
 
             // The stop.
             new Rule(
-                    "nothing is stopped without a rescue timer",
+                    "no member is stopped without an armed rescue timer",
                     Simulation.AGENTS,
                     new Mutation("operation/SafeStop", "deps.unit().rescueTimer().arm();", "deps.unit().state();"),
                     new Mutation(
                             "operation/SafeStop", "deps.unit().rescueTimer().requireArmed();", "deps.unit().state();")),
             new Rule(
-                    "the gates are asked again under the record",
+                    "the gates are rechecked after the record is created",
                     Simulation.AGENTS,
                     new Mutation(
                             "operation/SafeStop", "recheck(); if (stopBy.isPresent()) {", "if (stopBy.isPresent()) {")),
             new Rule(
-                    "a gate that has closed meanwhile keeps etcd running",
+                    "a gate that fails the recheck prevents the stop",
                     Simulation.AGENTS,
                     new Mutation("operation/SafeStop", "if (!closed.isEmpty()) { throw refusedBy(closed); }", "")),
             new Rule(
-                    "a last look that is old is not trusted",
+                    "an expired recheck is repeated",
                     Simulation.AGENTS,
                     new Mutation(
                             "operation/SafeStop", ".anyMatch(Deadline::isExpired)", ".anyMatch(deadline -> false)")));
@@ -230,14 +229,18 @@ class SafetyRulesTest {
                 .filter(rule -> name.equals("all") || rule.name().contains(name))
                 .toList();
 
-        Map<String, String> findings = selected.parallelStream()
+        Map<String, Optional<String>> violations = selected.parallelStream()
                 .collect(Collectors.toMap(Rule::name, rule -> simulateWithout(rule, directory)));
-        findings.forEach((rule, finding) -> System.out.println(rule + ": found after " + finding));
-        assertFalse(findings.containsValue(""), "a rule that nobody misses: " + findings);
+        violations.forEach((rule, violation) -> System.out.println(rule + ": " + violation.orElse("NOT DETECTED")));
+        List<String> undetected = selected.stream()
+                .map(Rule::name)
+                .filter(rule -> violations.getOrDefault(rule, Optional.empty()).isEmpty())
+                .toList();
+        assertEquals(List.of(), undetected, "the simulation did not detect the removal of these rules");
     }
 
-    /** After how many schedules the simulation noticed that the rule is missing, and how; empty if it did not. */
-    private static String simulateWithout(Rule rule, Path directory) {
+    /** Runs the simulation in a new JVM with the rule removed, and returns the first violation. */
+    private static Optional<String> simulateWithout(Rule rule, Path directory) {
         try {
             Path classes = compile(rule, directory.resolve(String.valueOf(RULES.indexOf(rule))));
             Process process = new ProcessBuilder(
@@ -251,15 +254,15 @@ class SafetyRulesTest {
                             rule.simulation().name())
                     .redirectError(ProcessBuilder.Redirect.INHERIT)
                     .start();
-            String finding = new String(process.getInputStream().readAllBytes(), StandardCharsets.UTF_8);
+            String output = new String(process.getInputStream().readAllBytes(), StandardCharsets.UTF_8);
             assertEquals(0, process.onExit().join().exitValue(), rule.name());
-            return finding.strip();
+            return output.isBlank() ? Optional.empty() : Optional.of(output.strip());
         } catch (IOException e) {
             throw new UncheckedIOException(e);
         }
     }
 
-    /** Compiles the classes that the rule changes, and returns their directory. */
+    /** Compiles the mutated classes and returns their output directory. */
     private static Path compile(Rule rule, Path directory) throws IOException {
         Path classes = Files.createDirectories(directory.resolve("classes"));
         Map<String, String> mutatedSources = new LinkedHashMap<>();
@@ -283,7 +286,7 @@ class SafetyRulesTest {
         return classes;
     }
 
-    /** For the JVM without a rule: prints after how many schedules that was noticed, and how, or nothing. */
+    /** Entry point of the mutated JVM. Prints the first violation, or nothing if there is none. */
     public static void main(String[] arguments) {
         Scheduler.runQuietly(() -> {
             for (int seed = 0; seed < MAX_SCHEDULES; seed++) {
@@ -291,7 +294,7 @@ class SafetyRulesTest {
                     Scheduler.run(seed, Simulation.valueOf(arguments[0]).scenario());
                 } catch (Scheduler.SimulationFailure e) {
                     String reason = e.getMessage().lines().findFirst().orElse("");
-                    System.out.println((seed + 1) + " schedules: " + reason);
+                    System.out.println("detected after " + (seed + 1) + " schedules: " + reason);
                     return;
                 }
             }

@@ -27,21 +27,21 @@ import java.util.stream.LongStream;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Runs ordinary threads one at a time, on a virtual clock, in an order that a seed decides; see the description of this
- * package.
+ * A deterministic scheduler that runs real threads one at a time on a virtual clock, in an order determined by a seed.
+ * See the package documentation.
  *
- * <p>Invariant: of all threads of a simulation, only the one that {@link #running} names is awake. So nothing that they
- * share needs a lock, including the fields of this class.
+ * <p>Invariant: the only runnable thread of a simulation is the one in {@link #running}. State shared between simulated
+ * threads, including the fields of this class, therefore needs no locking.
  */
 final class Scheduler {
 
-    /** What happens in a simulation: it starts processes, breaks things and checks. The run ends when it returns. */
+    /** The main thread of a simulation, which starts processes and injects faults. The run ends when it returns. */
     @FunctionalInterface
     interface Scenario {
         void run(Scheduler scheduler) throws Exception;
     }
 
-    /** A run that failed: the reason, the seed, and the last steps. */
+    /** Thrown when a run fails. The message contains the reason, the seed and the trace. */
     static final class SimulationFailure extends AssertionError {
         private static final long serialVersionUID = 1;
 
@@ -59,7 +59,7 @@ final class Scheduler {
         }
     }
 
-    /** Ends a thread whose process has crashed, wherever it is. Nothing catches it. */
+    /** Unwinds a thread whose process has crashed. It is an Error so that the code under test does not catch it. */
     private static final class ProcessCrashedError extends Error {
         private static final long serialVersionUID = 1;
 
@@ -70,32 +70,29 @@ final class Scheduler {
 
     static final Duration FOREVER = Duration.ofNanos(Long.MAX_VALUE);
 
-    /** Passes with each step, so that a thread that only keeps reading the clock comes to an end. */
+    /** Each step advances the clock, so that busy-waiting on it terminates. */
     private static final long NANOS_PER_STEP = 1_000;
 
     private static final int MAX_STEPS = 300_000;
 
     /**
-     * A thread that raises a signal or starts a thread usually goes on. The others can run at its next wait just as
-     * well, and what it does until then rarely makes a difference.
+     * Raising a signal or starting a thread yields only once in this many calls. Other threads get to run at the next
+     * wait anyway, and yielding earlier rarely changes the outcome.
      */
     private static final int CALLS_PER_YIELD = 32;
 
     private static final int MAX_LINE_LENGTH = 240;
 
-    /** The only run that is wanted, for somebody who examines it. */
+    /** If set, only this seed is run. */
     private static final @Nullable Long FIXED_SEED = Long.getLong("simulation.seed");
 
-    /** Everything, if somebody examines a single run. Otherwise what led to the failure, but not how the run began. */
+    /** The full trace is kept when a single seed is run. */
     private static final int MAX_TRACE_STEPS = FIXED_SEED == null ? 1_000 : MAX_STEPS;
 
-    /**
-     * In real time. A thread that takes this long for a step is waiting for something outside the simulation or, in a
-     * single run, for a debugger.
-     */
+    /** In real time. A step that takes this long is blocked outside the simulation. */
     private static final long STUCK_TIMEOUT_SECONDS = 20;
 
-    /** The next run uses them again: starting a thread costs more than everything that it does in a run. */
+    /** Reused across runs, because starting a thread costs more than its work in a run. */
     private static final ExecutorService THREADS = Executors.newCachedThreadPool(task -> {
         Thread thread = new Thread(task, "simulated");
         thread.setDaemon(true);
@@ -107,17 +104,17 @@ final class Scheduler {
     private static final Logger AGENT_LOGGER = Logger.getLogger("io.etcdagent");
 
     static {
-        // Messages of simulated agents go only into the trace. The agents' loops survive a defect, but the run does
-        // not.
+        // Redirects the log of simulated agents to the trace. The agents' loops survive an unexpected exception, but it
+        // must fail the run.
         for (Handler handler : Logger.getLogger("").getHandlers()) {
             handler.setFilter(line -> {
                 Scheduler simulation = CURRENT.get();
                 if (simulation == null) {
                     return true;
                 }
-                simulation.record("logs:", line.getMessage());
+                simulation.record("log:", line.getMessage());
                 if (line.getThrown() instanceof RuntimeException e) {
-                    simulation.fail("a defect was logged: " + e, e);
+                    simulation.fail("unexpected exception logged: " + e, e);
                 }
                 return false;
             });
@@ -128,7 +125,7 @@ final class Scheduler {
 
     private record Invariant(String name, BooleanSupplier condition) {}
 
-    /** A step in the trace. It becomes text only when somebody reads it, which is rare. */
+    /** A trace entry. It is formatted lazily, because most traces are never read. */
     private record Step(long atNanos, String threadName, List<Object> description) {
 
         private String message() {
@@ -156,13 +153,12 @@ final class Scheduler {
     private long now;
     private long nextEventSequence;
 
-    /** Whether events are being handled, on whichever thread. */
     private boolean dispatchingEvents;
 
     private boolean stopped;
     private @Nullable SimulationFailure failure;
 
-    /** The thread that has the baton. Only that thread writes this field, and with it hands over all other fields. */
+    /** The thread that is allowed to run. Only that thread writes this field, which publishes all other fields. */
     private volatile @Nullable Task running;
 
     private Scheduler(long seed) {
@@ -170,18 +166,18 @@ final class Scheduler {
         this.random = new Random(seed);
     }
 
-    // For tests.
+    // Entry points for tests
 
     /**
-     * Runs a story with one seed.
+     * Runs a scenario with one seed.
      *
-     * @throws SimulationFailure if the story or any thread of the simulation ended with an exception, or if the run does not end
+     * @throws SimulationFailure if an invariant is violated, a thread throws, or the run does not terminate
      */
     static void run(long seed, Scenario scenario) {
         new Scheduler(seed).runToCompletion(scenario);
     }
 
-    /** Runs a story like {@link #run}, and returns the last steps, for people to read. */
+    /** Like {@link #run}, but returns the trace. */
     static List<String> trace(long seed, Scenario scenario) {
         Scheduler scheduler = new Scheduler(seed);
         scheduler.runToCompletion(scenario);
@@ -189,10 +185,10 @@ final class Scheduler {
     }
 
     /**
-     * Runs a story with the seeds 0, 1, 2 ..., on all processors.
+     * Runs a scenario with the seeds 0, 1, 2, ... in parallel.
      *
-     * @param runs the number of runs, unless the system property {@code simulation.runs} sets another one. If {@code
-     *     simulation.seed} is set, only that seed is run, and its steps are printed
+     * @param runs the number of runs, unless the system property {@code simulation.runs} overrides it. If {@code
+     *     simulation.seed} is set, only that seed is run and its trace is printed
      */
     static void runMany(int runs, Scenario scenario) {
         if (FIXED_SEED != null) {
@@ -203,13 +199,13 @@ final class Scheduler {
         try {
             runQuietly(() -> seeds.parallel().forEach(seed -> run(seed, scenario)));
         } catch (SimulationFailure e) {
-            // Once more, with everything that the agents log.
+            // Replay the seed with full logging.
             run(e.seed, scenario);
             throw e;
         }
     }
 
-    /** Does something while agents log only warnings. Logging costs much, and nobody reads the log of most runs. */
+    /** Runs an action with the agents' log level raised to WARNING, because logging dominates the cost of a run. */
     static void runQuietly(Runnable work) {
         Level previousLevel = AGENT_LOGGER.getLevel();
         AGENT_LOGGER.setLevel(Level.WARNING);
@@ -221,13 +217,13 @@ final class Scheduler {
     }
 
     private void runToCompletion(Scenario scenario) {
-        Task mainTask = new Task(new SimulatedTime(this, "story"), "", () -> {
+        Task mainTask = new Task(new SimulatedTime(this, "scenario"), "", () -> {
             try {
                 scenario.run(this);
             } catch (Exception e) {
-                fail("the story failed: " + e, e);
+                fail("the scenario failed: " + e, e);
             }
-            // Threads that are still running end as if they had crashed.
+            // The remaining threads are unwound as if they had crashed.
             stopped = true;
         });
         tasks.add(mainTask);
@@ -249,40 +245,40 @@ final class Scheduler {
         }
     }
 
-    // For the story, and for the parts of the simulated world. Only threads of the simulation may call these methods.
+    // Methods for scenarios and simulated components. Only simulated threads may call them.
 
-    /** A new process: threads with their own clock, which live and die together. */
+    /** Creates a process: a group of threads that share a clock and crash together. */
     SimulatedTime newProcess(String name) {
         return new SimulatedTime(this, name);
     }
 
-    /** Virtual time since the run began. */
+    /** Returns the virtual time since the start of the run. */
     long nanos() {
         return now;
     }
 
-    /** Random numbers that depend only on the seed. A simulation must use no others. */
+    /** Returns the seeded generator, which must be the only source of randomness in a simulation. */
     Random random() {
         return random;
     }
 
-    /** A random duration between two others. */
+    /** Returns a uniformly distributed duration. */
     Duration randomDuration(Duration min, Duration max) {
         return min.plusNanos((long) (random.nextDouble() * max.minus(min).toNanos()));
     }
 
     /**
-     * A random duration up to another one. Seconds are as likely as tenths of a second. So most waits are short, and
-     * agents do little meanwhile except for their routine checks; some waits last as long as they may.
+     * Returns a log-uniformly distributed duration between {@code max / 1000} and {@code max}. Most waits are short,
+     * which keeps runs cheap, but some reach the maximum.
      */
     Duration randomLogDuration(Duration max) {
         return Duration.ofNanos((long) (max.toNanos() * StrictMath.pow(1_000, -random.nextDouble())));
     }
 
     /**
-     * Writes something into the trace. If it happens by itself, and no thread does it, the step has no name.
+     * Adds an entry to the trace. Entries added by scheduled events have no thread name.
      *
-     * @param parts must not change later, because they become text only when the trace is read
+     * @param parts must be immutable, because they are formatted lazily
      */
     void record(Object... parts) {
         Task task = running;
@@ -301,55 +297,52 @@ final class Scheduler {
     }
 
     /**
-     * Fails the run as soon as a rule no longer holds.
+     * Adds an invariant. The run fails as soon as it is violated.
      *
-     * @param condition evaluated after each step of any thread; must not change anything
+     * @param condition evaluated after every step of any thread; must not have side effects
      */
     void addInvariant(String invariant, BooleanSupplier condition) {
         invariants.add(new Invariant(invariant, condition));
     }
 
-    /** Does something later, even if processes have crashed by then. The action must not wait. */
+    /** Schedules an action, which runs even if its process has crashed by then. The action must not block. */
     void schedule(Duration delay, Runnable action) {
         events.add(new Event(deadlineAfter(delay), nextEventSequence++, action));
     }
 
-    /** The moment after this delay. */
     long deadlineAfter(Duration delay) {
         long atNanos = now + Math.max(0, delay.toNanos());
         return atNanos < 0 ? Long.MAX_VALUE : atNanos;
     }
 
-    /** Lets other threads run now and then, but not while this thread holds a monitor that they may need. */
+    /** Yields occasionally, but never while the current thread holds a monitor that other threads may need. */
     void maybeYield() {
         if (random.nextInt(CALLS_PER_YIELD) == 0 && !holdsMonitor()) {
-            yieldToOthers("goes on");
+            yieldToOthers("yield");
         }
     }
 
-    /** Lets other threads run now, if any can. This thread must not hold a monitor. */
+    /** Lets other runnable threads run. The current thread must not hold a monitor. */
     void yieldToOthers(Object... description) {
         waitUntil(() -> true, Duration.ZERO, description);
     }
 
-    /** Waits for this time. */
     void sleep(Duration duration, Object... description) {
         waitUntil(() -> false, duration, description);
     }
 
-    /**
-     * Waits until other threads have made this many steps, to break something during work and not during a long wait.
-     */
+    /** Waits for a number of steps instead of a duration, so that a fault hits active work rather than a long wait. */
     void sleepSteps(int count) {
         int targetStep = steps.get() + count;
-        waitUntil(() -> steps.get() >= targetStep, FOREVER, "waits for", count, "steps");
+        waitUntil(() -> steps.get() >= targetStep, FOREVER, "sleep for", count, "steps");
     }
 
     /**
-     * Waits until a condition holds, the time is over, or this thread is interrupted, which sets its interrupt flag.
+     * Waits until a condition is true, the timeout expires, or the thread is interrupted, which sets its interrupt
+     * flag.
      *
-     * @param condition evaluated before each step of any thread; must not change anything
-     * @return whether the condition holds
+     * @param condition evaluated before every step of any thread; must not have side effects
+     * @return the final value of the condition
      */
     boolean waitUntil(BooleanSupplier condition, Duration timeout, Object... description) {
         Task task = currentTask();
@@ -360,20 +353,19 @@ final class Scheduler {
         return condition.getAsBoolean();
     }
 
-    /** Starts a thread. */
     Task start(SimulatedTime process, String name, Runnable work) {
         Task task = new Task(process, name, work);
         tasks.add(task);
-        record("starts", task.name);
+        record("start thread", task.name);
         maybeYield();
         return task;
     }
 
-    /** The thread that calls this method. If its process has crashed, the thread ends here. */
+    /** Returns the calling thread's task, or unwinds the thread if its process has crashed. */
     Task currentTask() {
         Task task = running;
         if (task == null || task.thread != Thread.currentThread()) {
-            throw new IllegalStateException("this thread is not of the simulation: nobody has started it by a Time");
+            throw new IllegalStateException("not a simulated thread: start it with Time.start()");
         }
         if (task.isDead()) {
             throw new ProcessCrashedError();
@@ -381,13 +373,13 @@ final class Scheduler {
         return task;
     }
 
-    // The schedule.
+    // Scheduling
 
-    /** Chooses the thread that runs next. If all are waiting, time jumps to the first moment at which one can go on. */
+    /** Picks the next thread to run. If all are waiting, advances the clock until one becomes runnable. */
     private Task pickNext() {
         now += NANOS_PER_STEP;
         if (steps.incrementAndGet() == MAX_STEPS) {
-            fail("no end after " + MAX_STEPS + " steps", null);
+            fail("not finished after " + MAX_STEPS + " steps", null);
         }
         while (true) {
             dispatchingEvents = true;
@@ -398,7 +390,7 @@ final class Scheduler {
             if (!stopped) {
                 for (Invariant invariant : invariants) {
                     if (!invariant.condition().getAsBoolean()) {
-                        fail("a rule was broken: " + invariant.name(), null);
+                        fail("invariant violated: " + invariant.name(), null);
                     }
                 }
             }
@@ -406,7 +398,7 @@ final class Scheduler {
             ready.clear();
             for (Task task : tasks) {
                 if (task.isDead()) {
-                    // It only has to end.
+                    // Let it unwind.
                     return task;
                 }
                 if (task.process.frozenUntil() > now) {
@@ -421,10 +413,7 @@ final class Scheduler {
                 return ready.get(random.nextInt(ready.size()));
             }
             if (wakeUp == Long.MAX_VALUE) {
-                fail(
-                        "all wait for ever:"
-                                + tasks.stream().map(Task::describeLastStep).collect(Collectors.joining()),
-                        null);
+                fail("deadlock:" + tasks.stream().map(Task::describeLastStep).collect(Collectors.joining()), null);
             } else {
                 now = wakeUp;
             }
@@ -436,15 +425,15 @@ final class Scheduler {
         if (failure == null) {
             failure = new SimulationFailure(
                     seed,
-                    ", step " + steps + ": " + reason + "\nRepeat it by -Dsimulation.seed=" + seed
-                            + "\nThe last steps: seconds, thread, what it does next\n"
+                    ", step " + steps + ": " + reason + "\nReproduce with -Dsimulation.seed=" + seed
+                            + "\nTrace (seconds, thread, next action):\n"
                             + String.join("\n", lastSteps()),
                     cause);
         }
         stopped = true;
     }
 
-    /** Costs as much as many steps, because the whole JVM stands still meanwhile. */
+    /** Expensive, because it brings the JVM to a safepoint. */
     private static boolean holdsMonitor() {
         long[] threadIds = {Thread.currentThread().getId()};
         return ManagementFactory.getThreadMXBean()
@@ -454,23 +443,23 @@ final class Scheduler {
                 > 0;
     }
 
-    /** Called by the thread that waits for the end of the run, which is not part of the simulation. */
+    /** Called by the test thread, which is not part of the simulation. */
     private SimulationFailure stuckFailure() {
         Task task = running;
         Thread thread = task == null ? null : task.thread;
         if (task == null || thread == null) {
             return new SimulationFailure(seed, ": no thread could be started", null);
         }
-        IllegalStateException location = new IllegalStateException("it is here");
+        IllegalStateException location = new IllegalStateException("stack trace of the stuck thread");
         location.setStackTrace(thread.getStackTrace());
         return new SimulationFailure(
                 seed,
-                ": " + task.name + " does not get on. It waits for a lock whose owner waits, or by other means than its"
-                        + " Time's, or it has no end",
+                ": " + task.name
+                        + " is stuck: it is blocked on a lock, waits without using Time, or is in an endless loop",
                 location);
     }
 
-    /** One thread. */
+    /** A simulated thread. */
     final class Task implements Runnable {
 
         private final SimulatedTime process;
@@ -496,7 +485,7 @@ final class Scheduler {
             return ended;
         }
 
-        /** Ends its present wait, or else its next one. */
+        /** Interrupts the current or next wait. */
         void interrupt() {
             interrupted = true;
         }
@@ -518,10 +507,10 @@ final class Scheduler {
                             .orElse("");
         }
 
-        /** Hands the baton on, and returns when this thread has it again. */
+        /** Transfers control to another thread, and returns when this thread is scheduled again. */
         private void switchTo(Task next) {
             if (next != this) {
-                // A thread whose interrupt flag is set would not sleep.
+                // park() returns immediately while the interrupt flag is set.
                 boolean wasInterrupted = Thread.interrupted();
                 next.wake();
                 while (running != this) {
@@ -558,10 +547,10 @@ final class Scheduler {
                     work.run();
                 }
             } catch (ProcessCrashedError e) {
-                // This is expected.
+                // Expected after a crash.
             } catch (Throwable e) {
                 if (!isDead()) {
-                    fail(name + " ended by " + e, e);
+                    fail(name + " threw " + e, e);
                 }
             }
             CURRENT.remove();

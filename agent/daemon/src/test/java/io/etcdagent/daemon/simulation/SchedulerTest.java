@@ -12,12 +12,12 @@ import java.util.ArrayList;
 import java.util.List;
 import org.junit.jupiter.api.Test;
 
-/** If any of this did not hold, all simulations would silently find less. */
+/** Tests the scheduler itself. A bug here would silently weaken every simulation. */
 class SchedulerTest {
 
     private static final Duration SECOND = Duration.ofSeconds(1);
 
-    /** A check, a hand-over, and an action based on the check: in some order, both threads act. */
+    /** Two unsynchronized increments lose an update in some schedules, but not in all. */
     @Test
     void run_raceCondition_isFoundAndReproducedBySeed() {
         Scheduler.Scenario race = scheduler -> {
@@ -25,7 +25,7 @@ class SchedulerTest {
             SimulatedTime time = scheduler.newProcess("a");
             Runnable increment = () -> {
                 int value = count[0];
-                scheduler.yieldToOthers("has read");
+                scheduler.yieldToOthers("after read");
                 count[0] = value + 1;
             };
             Time.Worker first = time.start("one", increment);
@@ -55,7 +55,7 @@ class SchedulerTest {
             List<String> events = new ArrayList<>();
             SimulatedTime time = scheduler.newProcess("a");
             Time.Signal never = time.signal();
-            time.start("waits", () -> {
+            time.start("waiter", () -> {
                 try {
                     never.await(Duration.ofDays(1));
                     events.add("woken");
@@ -64,22 +64,22 @@ class SchedulerTest {
                 } finally {
                     events.add("unwound");
                     never.raise();
-                    events.add("touched the world");
+                    events.add("had a side effect");
                 }
             });
-            time.start("works", () -> {
+            time.start("worker", () -> {
                 while (true) {
-                    scheduler.sleep(Duration.ofMillis(1), "works");
+                    scheduler.sleep(Duration.ofMillis(1), "work");
                 }
             });
-            scheduler.sleep(SECOND, "lets it work");
+            scheduler.sleep(SECOND, "wait");
             time.crash();
             assertEquals(List.of("unwound"), events);
 
             SimulatedTime next = scheduler.newProcess("a");
-            Time.Worker restarted = next.start("again", () -> events.add("again"));
+            Time.Worker restarted = next.start("restarted", () -> events.add("restarted"));
             assertTrue(restarted.join(SECOND));
-            assertEquals(List.of("unwound", "again"), events);
+            assertEquals(List.of("unwound", "restarted"), events);
         });
     }
 
@@ -88,11 +88,11 @@ class SchedulerTest {
         Scheduler.run(1, scheduler -> {
             List<String> events = new ArrayList<>();
             SimulatedTime time = scheduler.newProcess("a");
-            time.start("works", () -> {
+            time.start("worker", () -> {
                 time.crash();
-                events.add("goes on");
+                events.add("continued");
             });
-            scheduler.sleep(SECOND, "waits");
+            scheduler.sleep(SECOND, "wait");
             assertEquals(List.of(), events);
         });
     }
@@ -102,15 +102,15 @@ class SchedulerTest {
         Scheduler.run(1, scheduler -> {
             List<Long> seconds = new ArrayList<>();
             SimulatedTime time = scheduler.newProcess("a");
-            time.start("ticks", () -> {
+            time.start("ticker", () -> {
                 for (int i = 0; i < 3; i++) {
-                    scheduler.sleep(SECOND, "ticks");
+                    scheduler.sleep(SECOND, "tick");
                     seconds.add(Duration.ofNanos(time.nanos()).toSeconds());
                 }
             });
-            scheduler.sleep(Duration.ofMillis(1500), "waits");
+            scheduler.sleep(Duration.ofMillis(1500), "wait");
             time.freeze(Duration.ofSeconds(60));
-            scheduler.sleep(Duration.ofSeconds(70), "waits");
+            scheduler.sleep(Duration.ofSeconds(70), "wait");
             assertEquals(List.of(1L, 61L, 62L), seconds);
         });
     }
@@ -118,14 +118,14 @@ class SchedulerTest {
     @Test
     void run_uncaughtException_fails() {
         Scheduler.Scenario scenario = scheduler -> {
-            scheduler.newProcess("a").start("breaks", () -> {
-                throw new IllegalStateException("a defect");
+            scheduler.newProcess("a").start("failing", () -> {
+                throw new IllegalStateException("bug");
             });
-            scheduler.sleep(SECOND, "waits");
+            scheduler.sleep(SECOND, "wait");
         };
         Scheduler.SimulationFailure failure =
                 assertThrows(Scheduler.SimulationFailure.class, () -> Scheduler.run(1, scenario));
         assertInstanceOf(IllegalStateException.class, failure.getCause());
-        assertTrue(failure.getMessage().contains("a/breaks ended by"), failure.getMessage());
+        assertTrue(failure.getMessage().contains("a/failing threw"), failure.getMessage());
     }
 }

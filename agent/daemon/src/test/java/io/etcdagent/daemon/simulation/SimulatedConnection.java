@@ -25,17 +25,17 @@ import java.util.Optional;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 
-/** What a process on one host sees of one member. Calls take time, and can get lost in both directions. */
+/** A connection from a simulated process to one member. Calls have latency, and requests or responses can be lost. */
 final class SimulatedConnection implements EtcdConnection {
 
     private static final Duration MIN_LATENCY = Duration.ofNanos(200_000);
 
-    /** Slower than most networks, so that an agent sends fewer requests while it waits for something. */
+    /** Slower than most networks, so that polling agents send fewer requests. */
     private static final Duration MAX_LATENCY = Duration.ofMillis(50);
 
     private static final Duration POLL_INTERVAL = Duration.ofMillis(100);
 
-    /** What the member does, at a single moment, when it has received a request. */
+    /** The atomic server-side effect of a request. */
     private interface Handler<T> {
         T handle() throws RejectedException;
     }
@@ -46,7 +46,7 @@ final class SimulatedConnection implements EtcdConnection {
     private final Scheduler scheduler;
     private final SimulatedTime process;
 
-    /** The run of the member in which it last reported its cluster; -1 before. */
+    /** The member's epoch when it last reported its cluster ID, or -1. */
     private int statusEpoch = -1;
 
     SimulatedConnection(Node member, String host, SimulatedEtcd etcd, Scheduler scheduler, SimulatedTime process) {
@@ -57,12 +57,7 @@ final class SimulatedConnection implements EtcdConnection {
         this.process = process;
     }
 
-    // How a call goes.
-
-    /**
-     * One call under way. Once a request is sent, it arrives and is carried out, whatever happens to the process that
-     * sent it: that may be frozen meanwhile, or gone.
-     */
+    /** An in-flight call. Once sent, a request is executed even if its sender is frozen or has crashed. */
     private final class Request<T> {
         private final Object description;
         private final long deadlineNanos;
@@ -94,15 +89,15 @@ final class SimulatedConnection implements EtcdConnection {
                 if (member.isListening()) {
                     handle(member.epoch());
                 } else {
-                    failure = Optional.of(unreachable("connection refused; nothing listens there"));
+                    failure = Optional.of(unreachable("connection refused"));
                 }
             }
         }
 
-        /** Carries out the request as soon as the member can. */
+        /** Executes the request as soon as the member is able to. */
         private void handle(int epoch) {
             if (member.epoch() != epoch) {
-                failure = Optional.of(unreachable("it closed the connection: it stopped"));
+                failure = Optional.of(unreachable("connection closed by the server"));
             } else if (ready.getAsBoolean()) {
                 Optional<T> result = Optional.empty();
                 Optional<EtcdException> error = Optional.empty();
@@ -113,7 +108,7 @@ final class SimulatedConnection implements EtcdConnection {
                 }
                 scheduler.record(
                         member.host(),
-                        "answers:",
+                        "response:",
                         description,
                         error.<Object>map(EtcdException::getMessage).orElse(result));
                 reply(epoch, result, error);
@@ -125,7 +120,7 @@ final class SimulatedConnection implements EtcdConnection {
         private void reply(int epoch, Optional<T> result, Optional<EtcdException> error) {
             scheduler.schedule(randomLatency(), () -> {
                 if (member.epoch() != epoch) {
-                    failure = Optional.of(unreachable("it closed the connection: it stopped"));
+                    failure = Optional.of(unreachable("connection closed by the server"));
                 } else if (!lost && etcd.isConnected(host, member.host())) {
                     response = result;
                     failure = error;
@@ -138,7 +133,7 @@ final class SimulatedConnection implements EtcdConnection {
         }
 
         private EtcdException rejected(RejectedException cause) {
-            String message = endpoint() + ": \"" + description + "\" was refused: " + cause.getMessage();
+            String message = endpoint() + ": \"" + description + "\" was rejected: " + cause.getMessage();
             return new EtcdException(cause.kind(), message, cause);
         }
     }
@@ -148,29 +143,29 @@ final class SimulatedConnection implements EtcdConnection {
     }
 
     /**
-     * Makes a call.
+     * Sends a request and waits for the response.
      *
-     * @param description describes the call; must not change later
-     * @param ready whether the member can carry it out now; until then the client has to wait
+     * @param description describes the call in the trace; must be immutable
+     * @param ready whether the member can execute the request now
      */
     private <T> T call(Object description, Duration timeout, BooleanSupplier ready, Handler<T> handler)
             throws EtcdException {
-        // A process that has crashed sends nothing more, whatever its finally blocks try.
+        // A crashed process must not send anything, not even from a finally block.
         scheduler.currentTask();
         Request<T> request = new Request<>(description, scheduler.deadlineAfter(timeout), ready, handler);
         request.send();
-        scheduler.waitUntil(request::isComplete, timeout, "asks", member.host(), description);
+        scheduler.waitUntil(request::isComplete, timeout, "call", member.host(), description);
         if (Thread.currentThread().isInterrupted()) {
-            // As in gRPC: the call is cancelled, and the interrupt flag stays set.
+            // As in gRPC, the call is canceled and the interrupt flag stays set.
             throw request.unreachable("interrupted");
         }
-        // After it was frozen, a process finds both an answer and a deadline that has passed. It may see either first.
+        // After a freeze, both the response and the timeout can be pending, and either may be seen first.
         boolean timedOutFirst =
                 scheduler.nanos() >= request.deadlineNanos && scheduler.random().nextBoolean();
         if (!request.isComplete() || timedOutFirst) {
             throw new EtcdException(
                     Kind.TIMEOUT,
-                    endpoint() + ": no answer to \"" + description + "\" within " + timeout.toMillis() + " ms");
+                    endpoint() + ": \"" + description + "\" timed out after " + timeout.toMillis() + " ms");
         }
         if (request.failure.isPresent()) {
             throw request.failure.get();
@@ -181,8 +176,6 @@ final class SimulatedConnection implements EtcdConnection {
     private <T> T callWithQuorum(Object description, Duration timeout, Handler<T> handler) throws EtcdException {
         return call(description, timeout, member::hasQuorum, handler);
     }
-
-    // The calls.
 
     @Override
     public URI endpoint() {
@@ -227,8 +220,8 @@ final class SimulatedConnection implements EtcdConnection {
 
     @Override
     public long revision(Duration timeout) throws EtcdException {
-        long readRevision = callWithQuorum(
-                "ask for the revision", timeout, () -> etcd.keys().revision());
+        long readRevision =
+                callWithQuorum("get revision", timeout, () -> etcd.keys().revision());
         etcd.recordRead(host, member, readRevision);
         return readRevision;
     }
@@ -274,10 +267,10 @@ final class SimulatedConnection implements EtcdConnection {
         return watch;
     }
 
-    // Calls that restarts, rollouts and backups do not use.
+    // Restarts, rollouts and backups do not use the following calls.
 
     private static UnsupportedOperationException notSimulated() {
-        return new UnsupportedOperationException("the simulated etcd does not know this call; see SimulatedConnection");
+        return new UnsupportedOperationException("not implemented by SimulatedConnection");
     }
 
     @Override

@@ -10,8 +10,8 @@ import java.util.Optional;
 import java.util.function.Consumer;
 
 /**
- * A node's journal, on a disk that outlives the agent. If an agent crashes during a write, the next one finds the old
- * or the new entry.
+ * An operation store that survives agent crashes. Writes are atomic: after a crash, either the old or the new
+ * checkpoint is found.
  */
 final class SimulatedDisk implements OperationStore {
 
@@ -25,22 +25,22 @@ final class SimulatedDisk implements OperationStore {
         this.scheduler = scheduler;
     }
 
-    /** Gets each entry that an agent is about to write, on the agent's thread. */
+    /** Sets a listener that is called on the agent's thread before each write. */
     void beforeWrite(Consumer<OperationCheckpoint> listener) {
         beforeWrite = listener;
     }
 
-    /** Rejects this many of the next writes, as a full disk does. */
+    /** Fails the given number of writes, as a full disk would. */
     void failNextWrites(int writes) {
         failuresLeft = writes;
     }
 
-    /** The present entry, for observers outside the agent. */
+    /** Returns the stored checkpoint without adding to the trace. */
     Optional<OperationCheckpoint> storedCheckpoint() {
         return stored;
     }
 
-    /** Whether an agent that finds this entry knows that etcd may be down because of a stop. */
+    /** Returns whether the checkpoint tells a restarted agent that etcd may have been stopped. */
     boolean isInStopPhase() {
         return stored.filter(
                         checkpoint -> checkpoint.state() == OperationState.RUNNING && checkpoint.phase() == Phase.STOP)
@@ -51,28 +51,27 @@ final class SimulatedDisk implements OperationStore {
         return writtenAt;
     }
 
-    /** Loses everything that was written. */
     void wipe() {
         stored = Optional.empty();
     }
 
     @Override
     public Optional<OperationCheckpoint> read() {
-        scheduler.record("reads its journal");
+        scheduler.record("read checkpoint");
         return stored;
     }
 
     @Override
     public void write(OperationCheckpoint checkpoint) throws OperationStoreException {
         beforeWrite.accept(checkpoint);
-        scheduler.yieldToOthers("writes its journal:", checkpoint);
+        scheduler.yieldToOthers("write checkpoint:", checkpoint);
         if (failuresLeft > 0) {
             failuresLeft--;
             IOException cause = new IOException("No space left on device");
-            throw new OperationStoreException("the journal cannot be written: " + cause.getMessage(), cause);
+            throw new OperationStoreException("Cannot write the checkpoint: " + cause.getMessage(), cause);
         }
         stored = Optional.of(checkpoint);
         writtenAt = scheduler.nanos();
-        scheduler.yieldToOthers("syncs its journal");
+        scheduler.yieldToOthers("fsync checkpoint");
     }
 }

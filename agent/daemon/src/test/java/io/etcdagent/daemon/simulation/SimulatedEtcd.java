@@ -26,18 +26,18 @@ import java.util.TreeMap;
 import java.util.stream.Stream;
 
 /**
- * An etcd cluster in memory, with one member on each simulated host. For agents that restart members, it behaves like
- * etcd 3.5: {@code SimulatedEtcdIT} compares it with a real one. No members are added or removed.
+ * An in-memory etcd cluster with fixed membership and one member per host. It behaves like etcd 3.5 for the calls that
+ * restarts need, which {@code SimulatedEtcdIT} verifies against a real etcd.
  *
- * <p>What the members have agreed on exists only once, in {@link SimulatedKeyStore} and in the fields of this class. Each member
- * only knows how far it has followed, and which leader it has. A request is answered if a leader with a quorum stands
- * behind the member that was asked. It is then carried out at a single moment, so reads are linearizable.
+ * <p>The committed state exists only once, in {@link SimulatedKeyStore} and the fields of this class. A member tracks
+ * only its applied index and its leader. A request succeeds if the member is connected to a leader with a quorum, and
+ * then executes atomically, so reads are linearizable.
  */
 final class SimulatedEtcd {
 
     static final ClusterId CLUSTER_ID = new ClusterId(0xe7cdL);
 
-    /** How long it takes to replace a lost leader: etcd's election timeout of one second, and up to twice that. */
+    /** An election takes between one and two election timeouts. */
     private static final Duration ELECTION_TIMEOUT = Duration.ofSeconds(1);
 
     private static final Duration HEARTBEAT_INTERVAL = Duration.ofMillis(100);
@@ -46,24 +46,24 @@ final class SimulatedEtcd {
 
     private static final Duration LEASE_EXPIRY_INTERVAL = Duration.ofMillis(500);
 
-    /** The state of the etcd on a host. */
+    /** The state of an etcd process. */
     enum Phase {
         DOWN,
-        /** It reads its files, and does not talk to anybody yet. */
+        /** Reading its data, not listening yet. */
         BOOTING,
-        /** It takes part in elections. Clients have to wait until it has joined. */
+        /** Taking part in elections, not serving clients yet. */
         JOINING,
         READY
     }
 
-    /** The etcd on one host. */
+    /** The etcd process on one host. */
     final class Node {
         private final String host;
         private final Member member;
         private Phase phase = Phase.READY;
         private int exitStatus;
 
-        /** Counts its starts and ends. */
+        /** Incremented at every start and stop. */
         private int epoch;
 
         private int startCount = 1;
@@ -94,32 +94,31 @@ final class SimulatedEtcd {
             return epoch;
         }
 
-        /** How often it was started. */
         int startCount() {
             return startCount;
         }
 
-        /** How it last ended: 0, or the number of the signal. */
+        /** Returns 0, or the signal that last terminated the process. */
         int exitStatus() {
             return exitStatus;
         }
 
-        /** Whether it accepts connections, and takes part in elections. */
+        /** Returns whether it accepts connections and takes part in elections. */
         boolean isListening() {
             return phase == Phase.JOINING || phase == Phase.READY;
         }
 
-        /** Whether it answers clients at all. */
+        /** Returns whether it serves clients. */
         boolean isReady() {
             return phase == Phase.READY;
         }
 
-        /** Whether it hears from a leader, which may have lost its quorum. */
+        /** Returns whether it is connected to a leader, which may have lost its quorum. */
         boolean isConnectedToLeader() {
             return isReady() && reachableLeader(this).isPresent();
         }
 
-        /** Whether a quorum stands behind an answer that it gives now. */
+        /** Returns whether it can serve linearizable requests. */
         boolean hasQuorum() {
             return isReady()
                     && reachableLeader(this)
@@ -127,7 +126,6 @@ final class SimulatedEtcd {
                             .isPresent();
         }
 
-        /** Whether it has applied everything that was committed up to this index. */
         boolean hasApplied(long minIndex) {
             return applied >= minIndex;
         }
@@ -135,7 +133,7 @@ final class SimulatedEtcd {
 
     private record Lease(Duration timeToLive, long expiresAt) {}
 
-    /** The revision that a read returned, and when. */
+    /** The result of a linearizable read. */
     record Read(long revision, long receivedAtNanos) {}
 
     private final Scheduler scheduler;
@@ -153,7 +151,7 @@ final class SimulatedEtcd {
     private final Map<String, Read> reads = new HashMap<>();
     private double lossRate;
 
-    /** A running cluster with a leader, and with one member on each of these hosts. */
+    /** Creates a running cluster with an elected leader. */
     SimulatedEtcd(Scheduler scheduler, List<String> hosts) {
         this.scheduler = scheduler;
         hosts.forEach(host -> nodes.put(host, new Node(host)));
@@ -162,9 +160,9 @@ final class SimulatedEtcd {
         converge();
     }
 
-    // What a story does to the cluster, and sees of it.
+    // Fault injection and inspection, for scenarios
 
-    /** The connections of a process on a host. */
+    /** Creates the connections of a process on the given host. */
     EtcdConnections connections(String host, SimulatedTime process) {
         Map<URI, EtcdConnection> connections = new HashMap<>();
         return new EtcdConnections() {
@@ -178,7 +176,7 @@ final class SimulatedEtcd {
 
             @Override
             public void close() {
-                // Between two calls only watches are open, and they are closed one by one.
+                // Only watches outlive a call, and they are closed individually.
             }
         };
     }
@@ -195,7 +193,7 @@ final class SimulatedEtcd {
         return leader.map(Node::host);
     }
 
-    /** The last linearizable read that a process on one host made through a member. */
+    /** Returns the latest linearizable read that a host made through a member. */
     Optional<Read> lastRead(String clientHost, String member) {
         return Optional.ofNullable(reads.get(clientHost + " " + member));
     }
@@ -204,12 +202,12 @@ final class SimulatedEtcd {
         reads.put(clientHost + " " + member.host, new Read(revision, scheduler.nanos()));
     }
 
-    /** The present keys, whether or not anybody can read them. */
+    /** Returns the committed keys under a prefix, even without a quorum. */
     List<KeyValue> stored(String prefix) {
         return keys.list(prefix);
     }
 
-    /** Starts etcd on a host. It becomes ready after a while. */
+    /** Starts etcd on a host. It becomes ready after a random delay. */
     void start(String host) {
         Node node = node(host);
         if (node.phase == Phase.DOWN) {
@@ -219,54 +217,53 @@ final class SimulatedEtcd {
             scheduler.schedule(scheduler.randomLogDuration(MAX_BOOT_TIME), () -> {
                 if (node.epoch == epoch) {
                     node.phase = Phase.JOINING;
-                    // If there is a leader, the member hears from it soon.
+                    // With an existing leader, the next heartbeat is enough to join.
                     convergeAfter(leader.filter(this::canLead).isPresent() ? HEARTBEAT_INTERVAL : ELECTION_TIMEOUT);
                 }
             });
         }
     }
 
-    /** Ends etcd on a host as SIGTERM does: a leader first hands over its leadership. */
+    /** Stops etcd as SIGTERM does: a leader transfers its leadership first. */
     void stop(String host) {
         transition(node(host), Phase.DOWN);
         node(host).exitStatus = 0;
         converge();
     }
 
-    /** Ends etcd on a host as SIGKILL or a power cut does. */
+    /** Stops etcd as SIGKILL or a power failure does. */
     void kill(String host) {
         transition(node(host), Phase.DOWN);
         node(host).exitStatus = 9;
         scheduleConvergence();
     }
 
-    /** Cuts the link between two hosts, in both directions. A host always reaches itself. */
+    /** Partitions two hosts from each other. A host can always reach itself. */
     void partition(String first, String second) {
         if (!first.equals(second)) {
-            scheduler.record("cuts " + first + " from " + second);
+            scheduler.record("partition " + first + " from " + second);
             cutLinks.add(Set.of(first, second));
             scheduleConvergence();
         }
     }
 
-    /** Cuts a host off from all others. */
+    /** Partitions a host from all others. */
     void isolate(String host) {
         nodes.keySet().forEach(peer -> partition(host, peer));
     }
 
-    /** Repairs all links. */
     void healPartitions() {
-        scheduler.record("mends all links");
+        scheduler.record("heal all partitions");
         cutLinks.clear();
         scheduleConvergence();
     }
 
-    /** From now on, this share of all calls gets no answer. Half of them are carried out all the same. */
+    /** Sets the fraction of calls that get no response. Half of those are still executed. */
     void setLossRate(double rate) {
         lossRate = rate;
     }
 
-    /** Makes another member the leader, if any can lead. */
+    /** Forces an election. */
     void changeLeader() {
         leader = Optional.empty();
         converge();
@@ -277,7 +274,7 @@ final class SimulatedEtcd {
         alarms.add(alarm);
     }
 
-    /** Ends a lease now, as if it was revoked or has expired. */
+    /** Expires or revokes a lease immediately. */
     void expire(long lease) {
         if (leases.remove(lease) != null) {
             commit();
@@ -285,7 +282,7 @@ final class SimulatedEtcd {
         }
     }
 
-    // Members and their leader.
+    // Elections and replication
 
     private void transition(Node node, Phase phase) {
         scheduler.record("etcd on " + node.host + " is " + phase);
@@ -298,14 +295,14 @@ final class SimulatedEtcd {
         convergeAfter(ELECTION_TIMEOUT);
     }
 
-    /** After this time, or up to twice as much. */
+    /** Schedules {@link #converge} after one to two times the given delay. */
     private void convergeAfter(Duration minDelay) {
         scheduler.schedule(scheduler.randomDuration(minDelay, minDelay.multipliedBy(2)), this::converge);
     }
 
     /**
-     * Elects a leader if the last one has lost its quorum, and informs all members that can hear it. Must be called
-     * some time after any change that could affect this.
+     * Elects a leader if the current one has lost its quorum, and updates all members connected to it. Must be
+     * scheduled after every change to processes or connectivity.
      */
     private void converge() {
         if (leader.filter(this::canLead).isEmpty()) {
@@ -336,14 +333,14 @@ final class SimulatedEtcd {
     }
 
     private void startTerm(Node elected) {
-        scheduler.record(elected.host + " leads");
+        scheduler.record(elected.host + " elected leader");
         term++;
         index++;
-        // Nobody knows how old a lease is, so each gets its full time again (lease/lessor.go, Promote).
+        // A new leader resets every lease to its full TTL (lease/lessor.go, Promote).
         leases.replaceAll((id, lease) -> newLease(lease.timeToLive(), ELECTION_TIMEOUT));
     }
 
-    /** A member that lacks a committed entry gets no votes: in any quorum, one member has that entry. */
+    /** A member that lacks a committed entry cannot win an election, because every quorum contains that entry. */
     private boolean canLead(Node node) {
         return node.isListening()
                 && hasQuorum(node)
@@ -371,7 +368,7 @@ final class SimulatedEtcd {
         return cutLinks.isEmpty() || first.equals(second) || !cutLinks.contains(Set.of(first, second));
     }
 
-    /** Adds an entry to the log, which a quorum has at once. */
+    /** Appends an entry to the log and replicates it immediately. */
     private void commit() {
         index++;
         committedAt = scheduler.nanos();
@@ -387,9 +384,8 @@ final class SimulatedEtcd {
         }
     }
 
-    // For connections. A request that needs a quorum gets here only if there is one.
+    // Request handlers for SimulatedConnection, which checks for a quorum before it calls them
 
-    /** Whether the next call gets lost. */
     boolean shouldLoseCall() {
         return lossRate > 0 && scheduler.random().nextDouble() < lossRate;
     }
@@ -404,7 +400,7 @@ final class SimulatedEtcd {
 
     MemberStatus status(Node node) {
         MemberId id = node.member.id();
-        // A follower learns with the next heartbeat that an entry is committed.
+        // A follower learns of a commit only with the next heartbeat.
         boolean behind = !node.leader.equals(id)
                 && scheduler.nanos() - committedAt < HEARTBEAT_INTERVAL.toNanos()
                 && scheduler.random().nextBoolean();
@@ -421,7 +417,7 @@ final class SimulatedEtcd {
         return List.copyOf(alarms);
     }
 
-    /** Without space, etcd rejects even a transaction that would not reach its put. */
+    /** During a NOSPACE alarm, etcd rejects any transaction with a put, even if its comparisons would fail. */
     Transaction.Outcome commit(Transaction transaction) throws RejectedException {
         if (transaction.writes().stream().anyMatch(write -> write.value().isPresent())) {
             requireSpace();
@@ -449,14 +445,14 @@ final class SimulatedEtcd {
         return new Lease(timeToLive, scheduler.deadlineAfter(timeToLive.plus(extension)));
     }
 
-    /** etcd looks for expired leases twice a second; only a leader with a quorum can end one. */
+    /** etcd checks for expired leases twice a second, and only a leader with a quorum can revoke them. */
     private void scheduleExpiry(long id, Duration delay) {
         scheduler.schedule(delay.plus(scheduler.randomDuration(Duration.ZERO, LEASE_EXPIRY_INTERVAL)), () -> {
             Lease lease = leases.get(id);
             if (lease != null) {
                 Duration remaining = Duration.ofNanos(lease.expiresAt() - scheduler.nanos());
                 if (remaining.isNegative() && leader.filter(this::hasQuorum).isPresent()) {
-                    scheduler.record("a lease expires: " + Long.toHexString(id));
+                    scheduler.record("lease expired: " + Long.toHexString(id));
                     expire(id);
                 } else {
                     scheduleExpiry(id, remaining.isNegative() ? LEASE_EXPIRY_INTERVAL : remaining);
@@ -466,8 +462,8 @@ final class SimulatedEtcd {
     }
 
     /**
-     * Needs only a leader. If the leader has no quorum, this has no effect, because the next one starts each lease
-     * again.
+     * Requires a leader but no quorum. A renewal without a quorum is harmless, because the next leader resets all
+     * leases.
      */
     Duration keepAlive(long id) throws RejectedException {
         Lease lease = leases.get(id);

@@ -27,7 +27,7 @@ import java.util.function.Consumer;
 import java.util.stream.Collectors;
 import org.junit.jupiter.api.Test;
 
-/** Runs the same operations on the simulated etcd and on a real one, and compares the answers. */
+/** Runs the same random operations against the simulated etcd and a real one, and compares the responses. */
 class SimulatedEtcdIT {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(10);
@@ -36,10 +36,9 @@ class SimulatedEtcdIT {
 
     private static final int OPERATION_COUNT = 800;
 
-    /** After this many operations, there is no space left. */
     private static final int OPERATIONS_BEFORE_NOSPACE = 700;
 
-    /** One of the two, with names for things that each of them numbers in its own way. */
+    /** The real or the simulated etcd, with the state needed to normalize revisions and lease IDs. */
     private static final class Target {
         private final EtcdConnection etcd;
         private final Consumer<Alarm> alarmRaiser;
@@ -58,21 +57,21 @@ class SimulatedEtcdIT {
             return number < leases.size() ? leases.get(number) : new LeaseId(4711);
         }
 
-        /** A key with its revisions, counted in the same way for both. */
+        /** Formats a key with relative revisions and the index of its lease. */
         private String describe(KeyValue key) {
             return key.key() + "=" + key.value() + "@" + (key.createRevision() - baseRevision) + ","
                     + (key.modRevision() - baseRevision) + ",lease" + leases.indexOf(new LeaseId(key.lease()));
         }
     }
 
-    /** An operation on both, and its answer as text. */
+    /** An operation that returns its normalized response. */
     private interface Operation {
         String apply(Target target) throws EtcdException;
     }
 
     @Test
     void randomOperations_matchRealEtcd() {
-        assumeTrue(EtcdBinaries.minorVersion() >= 5, "it is etcd 3.5 that is simulated");
+        assumeTrue(EtcdBinaries.minorVersion() >= 5, "the simulation models etcd 3.5");
         try (LocalCluster cluster = LocalCluster.plain(1, List.of("--unsafe-no-fsync"));
                 TestConnections connections = TestConnections.plain();
                 RawStubs raw = new RawStubs(cluster.member(0).clientUrl())) {
@@ -102,11 +101,11 @@ class SimulatedEtcdIT {
             Operation operation = randomOperation(scheduler.random(), number);
             assertEquals(responseText(operation, real), responseText(operation, simulated), "operation " + number);
         }
-        scheduler.sleep(Duration.ofSeconds(1), "lets the watches tell the rest");
+        scheduler.sleep(Duration.ofSeconds(1), "drain watches");
         for (int number = 0; number < simulated.watchEvents.size(); number++) {
             List<String> realEvents = real.watchEvents.get(number);
             List<String> expected = simulated.watchEvents.get(number);
-            Await.until("the watch has told all", TIMEOUT, realEvents::size, size -> size >= expected.size());
+            Await.until("all watch events are received", TIMEOUT, realEvents::size, size -> size >= expected.size());
             assertEquals(realEvents, expected);
             real.watches.get(number).close();
         }
@@ -116,8 +115,7 @@ class SimulatedEtcdIT {
         try {
             return operation.apply(target);
         } catch (EtcdException e) {
-            // Both reject requests with etcd's own messages. Only for things that do not exist, there are several
-            // messages.
+            // Compare etcd's error messages, except for NOT_FOUND, which has several.
             return e.kind() == EtcdException.Kind.NOT_FOUND
                     ? "not found"
                     : e.kind() + e.getMessage().replaceFirst(".*etcdserver: ", " ");
@@ -194,7 +192,7 @@ class SimulatedEtcdIT {
             target.watches.add(target.etcd.watch(prefix, new WatchListener() {
                 @Override
                 public void onStart() {
-                    startedEvents.add("begun");
+                    startedEvents.add("started");
                 }
 
                 @Override
@@ -208,7 +206,7 @@ class SimulatedEtcdIT {
                 }
             }));
             while (startedEvents.isEmpty()) {
-                // This call lets the simulated watch begin, and gives the real one a moment to do so.
+                // This call lets the simulated watch start, and gives the real one time to do so.
                 target.etcd.revision(TIMEOUT);
             }
             return "watched";

@@ -15,14 +15,14 @@ import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
 
 /**
- * Asks several members one after the other, in an order that the seed decides, on the thread that waits for all of
- * them. Separate threads could do this in the same order, but switching to each costs more than its work.
+ * Runs the tasks of {@code invokeAll} on the calling thread, in a seeded random order. Separate threads could produce
+ * the same order, but the context switches would cost more than the tasks.
  */
 final class SimulatedExecutor extends AbstractExecutorService {
 
     private record Call<T>(Callable<T> task, CompletableFuture<T> future) {
 
-        /** An Error is not an answer: it ends the thread of a process that has crashed. */
+        /** Errors are not caught, because they unwind the threads of a crashed process. */
         private void run() {
             try {
                 future.complete(task.call());
@@ -40,10 +40,10 @@ final class SimulatedExecutor extends AbstractExecutorService {
         this.random = random;
     }
 
-    /** The caller could not wait for this task through its {@code Time}. */
+    /** Unsupported, because the caller could not wait for the task through its {@code Time}. */
     @Override
     public void execute(Runnable task) {
-        throw new UnsupportedOperationException("a simulated thread waits by Time only: use invokeAll, or a signal");
+        throw new UnsupportedOperationException("simulated threads must wait through Time: use invokeAll or a Signal");
     }
 
     @Override
@@ -71,7 +71,7 @@ final class SimulatedExecutor extends AbstractExecutorService {
 
     @Override
     public void shutdown() {
-        // It has no threads.
+        // There are no threads to stop.
     }
 
     @Override

@@ -20,8 +20,8 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.function.Executable;
 
 /**
- * What breaks on simulated hosts, and how that looks to an agent. A real etcd could not be made to do this at the right
- * moment.
+ * Tests how the simulated faults appear to a client. They cannot be compared with a real etcd, because they depend on
+ * exact timing.
  */
 class SimulatedHostTest {
 
@@ -29,7 +29,7 @@ class SimulatedHostTest {
     private static final Duration MINUTE = Duration.ofMinutes(1);
     private static final List<String> HOSTS = List.of("host1", "host2", "host3");
 
-    /** Three hosts, and a process on the first. */
+    /** Three hosts, and a client process on the first. */
     private static final class Cluster {
         private final Scheduler scheduler;
         private final SimulatedEtcd etcd;
@@ -46,7 +46,7 @@ class SimulatedHostTest {
         }
 
         private void advance(Duration duration) {
-            scheduler.sleep(duration, "lets time pass");
+            scheduler.sleep(duration, "advance time");
         }
 
         private String leader() {
@@ -134,7 +134,7 @@ class SimulatedHostTest {
             LeaseId renewed = cluster.connect("host2").grantLease(Duration.ofSeconds(30), TIMEOUT);
             LeaseId abandoned = cluster.connect("host2").grantLease(Duration.ofSeconds(30), TIMEOUT);
             cluster.connect("host1")
-                    .commit(Transaction.begin().put("/left", "", abandoned).put("/kept", "", renewed), TIMEOUT);
+                    .commit(Transaction.begin().put("/abandoned", "", abandoned).put("/renewed", "", renewed), TIMEOUT);
             cluster.advance(Duration.ofSeconds(25));
             assertEquals(Duration.ofSeconds(30), cluster.connect("host3").keepAlive(renewed, TIMEOUT));
             cluster.advance(Duration.ofSeconds(10));
@@ -143,7 +143,7 @@ class SimulatedHostTest {
             assertEquals(1, cluster.connect("host1").list("/", TIMEOUT).size());
             cluster.etcd.changeLeader();
             cluster.advance(Duration.ofSeconds(25));
-            assertTrue(cluster.connect("host1").get("/kept", TIMEOUT).isPresent());
+            assertTrue(cluster.connect("host1").get("/renewed", TIMEOUT).isPresent());
             cluster.advance(Duration.ofSeconds(10));
             assertEquals(List.of(), cluster.etcd.stored("/"));
         });
@@ -160,7 +160,7 @@ class SimulatedHostTest {
                             cluster.connect("host1").commit(Transaction.begin().put("/a", ""), TIMEOUT)));
             applied[0] += cluster.etcd.stored("/a").size();
         });
-        assertTrue(applied[0] > 0 && applied[0] < 20, "done " + applied[0]);
+        assertTrue(applied[0] > 0 && applied[0] < 20, "applied " + applied[0]);
     }
 
     @Test
@@ -168,14 +168,14 @@ class SimulatedHostTest {
         simulate(cluster -> {
             SimulatedTime sender = cluster.scheduler.newProcess("sender");
             EtcdConnection etcd = cluster.etcd.connections("host2", sender).get(cluster.etcd.endpoint("host2"));
-            sender.start("writes", () -> {
+            sender.start("writer", () -> {
                 try {
                     write("/a", etcd);
                 } finally {
                     write("/b", etcd);
                 }
             });
-            // Less time than any request takes to arrive.
+            // Shorter than the minimum latency.
             cluster.advance(Duration.ofNanos(100_000));
             sender.crash();
             assertEquals(List.of(), cluster.etcd.stored("/"));

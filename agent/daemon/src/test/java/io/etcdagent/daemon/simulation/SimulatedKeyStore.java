@@ -14,10 +14,10 @@ import java.util.TreeMap;
 import java.util.function.Consumer;
 import java.util.function.LongPredicate;
 
-/** The keys of a cluster as its members have agreed on them, with etcd's revisions. It knows no time and no members. */
+/** The committed key-value state of a simulated cluster, with etcd's revision semantics. */
 final class SimulatedKeyStore {
 
-    /** A request that etcd rejects, with the message from its api/v3rpc/rpctypes/error.go. Nothing was changed. */
+    /** Thrown when etcd rejects a request without changing anything. Messages are from api/v3rpc/rpctypes/error.go. */
     static final class RejectedException extends Exception {
         private static final long serialVersionUID = 1;
 
@@ -35,12 +35,12 @@ final class SimulatedKeyStore {
 
     private final Consumer<List<String>> changeListener;
 
-    /** Only ASCII keys are allowed, because etcd orders keys by their bytes, and this map by their characters. */
+    /** Keys must be ASCII, because etcd sorts by bytes and this map by UTF-16 code units. */
     private final SortedMap<String, KeyValue> keys = new TreeMap<>();
 
     private long revision = 1;
 
-    /** @param changeListener gets the keys that were written or deleted, after each revision */
+    /** Creates a store that passes the keys changed by each revision to {@code changeListener}. */
     SimulatedKeyStore(Consumer<List<String>> changeListener) {
         this.changeListener = changeListener;
     }
@@ -53,7 +53,7 @@ final class SimulatedKeyStore {
         return Optional.ofNullable(keys.get(key));
     }
 
-    /** The keys under a prefix by create revision; those of the same revision by name. */
+    /** Returns the keys under a prefix, sorted by create revision and then by name. */
     List<KeyValue> list(String prefix) {
         return keys.tailMap(prefix).values().stream()
                 .takeWhile(keyValue -> keyValue.key().startsWith(prefix))
@@ -62,10 +62,9 @@ final class SimulatedKeyStore {
     }
 
     /**
-     * Does all writes as one revision, if all comparisons hold.
+     * Applies all writes in one revision if all comparisons match.
      *
      * @param transaction must not write a key twice
-     * @param leaseExists whether a lease exists
      */
     Transaction.Outcome commit(Transaction transaction, LongPredicate leaseExists) throws RejectedException {
         if (!transaction.comparisons().stream().allMatch(this::matches)) {
@@ -107,7 +106,7 @@ final class SimulatedKeyStore {
         }
     }
 
-    /** Deletes all keys of a lease, as one revision. */
+    /** Deletes all keys of a lease in one revision. */
     void deleteLeaseKeys(long lease) {
         write(keys.values().stream()
                 .filter(key -> key.lease() == lease)

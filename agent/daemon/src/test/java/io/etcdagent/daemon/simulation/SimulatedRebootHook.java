@@ -7,7 +7,7 @@ import java.util.List;
 import java.util.Optional;
 import java.util.function.BooleanSupplier;
 
-/** The operator's only step on a simulated host: some time after it has begun, the host goes down. */
+/** The only hook of a simulated host, which reboots the host after a short delay. */
 final class SimulatedRebootHook implements Hooks, Hooks.RunningHook {
 
     private final Scheduler scheduler;
@@ -15,7 +15,7 @@ final class SimulatedRebootHook implements Hooks, Hooks.RunningHook {
     private final Runnable reboot;
     private int boot = 1;
 
-    /** The boot in which the step was begun; 0 once it was ended. */
+    /** The boot in which the hook was started, or 0 if it has been stopped. */
     private int startedInBoot;
 
     SimulatedRebootHook(Scheduler scheduler, BooleanSupplier etcdIsStopped, Runnable reboot) {
@@ -39,16 +39,15 @@ final class SimulatedRebootHook implements Hooks, Hooks.RunningHook {
 
     @Override
     public RunningHook start(String name) {
-        scheduler.yieldToOthers("orders a reboot");
+        scheduler.yieldToOthers("request reboot");
         int requestedInBoot = boot;
         startedInBoot = requestedInBoot;
         scheduler.newProcess("systemd").start("reboot", () -> {
-            scheduler.sleep(
-                    scheduler.randomDuration(Duration.ofMillis(100), Duration.ofSeconds(10)), "is about to reboot");
+            scheduler.sleep(scheduler.randomDuration(Duration.ofMillis(100), Duration.ofSeconds(10)), "reboot delay");
             if (boot == requestedInBoot) {
                 if (!etcdIsStopped.getAsBoolean()) {
-                    // In that case the record may be gone too.
-                    throw new IllegalStateException("etcd is up again, and goes down with its host");
+                    // The disruption record may already have been removed.
+                    throw new IllegalStateException("etcd was started while a reboot was pending");
                 }
                 reboot.run();
             }
@@ -71,10 +70,10 @@ final class SimulatedRebootHook implements Hooks, Hooks.RunningHook {
         return List.of();
     }
 
-    /** The reboot was accepted. After a boot, systemd knows nothing about earlier steps. */
+    /** Reports success until the reboot, after which systemd has no record of the hook. */
     @Override
     public Optional<HookResult> result() {
-        return Optional.of(new HookResult(startedInBoot == boot, "as systemd has it"));
+        return Optional.of(new HookResult(startedInBoot == boot, "simulated result"));
     }
 
     @Override

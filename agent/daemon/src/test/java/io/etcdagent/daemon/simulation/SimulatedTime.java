@@ -7,9 +7,7 @@ import java.util.concurrent.ExecutorService;
 import java.util.function.BooleanSupplier;
 import org.jspecify.annotations.Nullable;
 
-/**
- * The clocks and threads of one process in a simulation. A process that is started again after a crash has a new one.
- */
+/** The clocks and threads of one simulated process. A restarted process gets a new instance. */
 final class SimulatedTime implements Time {
 
     private static final Instant START_TIME = Instant.parse("2030-01-01T00:00:00Z");
@@ -31,23 +29,20 @@ final class SimulatedTime implements Time {
         return name;
     }
 
-    // What can happen to the process.
+    // Fault injection
 
-    /**
-     * Ends all threads where they are. Their {@code finally} blocks run, but nothing in them affects the simulated
-     * world any more.
-     */
+    /** Terminates all threads. Their {@code finally} blocks run, but can no longer affect the simulation. */
     void crash() {
         crashed = true;
-        scheduler.record(name + " crashes");
-        scheduler.yieldToOthers("goes on");
+        scheduler.record(name + " crashed");
+        scheduler.yieldToOthers("yield");
     }
 
-    /** Stops all threads for a time, as on a machine that swaps or is suspended. */
+    /** Suspends all threads, as heavy swapping or a VM pause would. */
     void freeze(Duration duration) {
         frozenUntil = scheduler.deadlineAfter(duration);
         scheduler.record(name + " is frozen for " + duration);
-        scheduler.yieldToOthers("goes on");
+        scheduler.yieldToOthers("yield");
     }
 
     /** Sets the wall clock forward or back. */
@@ -63,14 +58,14 @@ final class SimulatedTime implements Time {
         return frozenUntil;
     }
 
-    // What the process sees.
+    // Time implementation
 
     @Override
     public Instant now() {
         return START_TIME.plusNanos(scheduler.nanos()).plus(clockOffset);
     }
 
-    /** The time since this process was started. It must not be compared with a time from another process. */
+    /** Returns the time since this process started. Values from different processes are not comparable. */
     @Override
     public long nanos() {
         return scheduler.nanos() - startNanos;
@@ -82,19 +77,19 @@ final class SimulatedTime implements Time {
         return new Worker() {
             @Override
             public void interrupt() {
-                scheduler.record("interrupts", task.name());
+                scheduler.record("interrupt", task.name());
                 task.interrupt();
                 scheduler.maybeYield();
             }
 
             @Override
             public boolean join(Duration timeout) throws InterruptedException {
-                return await(task::hasEnded, timeout, "waits for the end of", task.name());
+                return await(task::hasEnded, timeout, "join", task.name());
             }
         };
     }
 
-    /** For code that asks several members and waits for all of them. */
+    /** Returns an executor that supports only {@code invokeAll}. */
     ExecutorService executor() {
         return new SimulatedExecutor(this, scheduler.random());
     }
@@ -111,7 +106,7 @@ final class SimulatedTime implements Time {
             throw new InterruptedException();
         }
         if (timeout.isZero()) {
-            // This only evaluates the condition. Other threads run at its next wait.
+            // A poll does not yield. Other threads run at the next real wait.
             return condition.getAsBoolean();
         }
         boolean satisfied = scheduler.waitUntil(condition, timeout, description);
@@ -129,7 +124,7 @@ final class SimulatedTime implements Time {
         public void raise() {
             scheduler.currentTask();
             raised = true;
-            scheduler.record("raises a signal");
+            scheduler.record("raise signal");
             scheduler.maybeYield();
         }
 
@@ -140,7 +135,7 @@ final class SimulatedTime implements Time {
             }
             waiter = Thread.currentThread();
             try {
-                boolean wasRaised = SimulatedTime.this.await(() -> raised, timeout, "waits for a signal");
+                boolean wasRaised = SimulatedTime.this.await(() -> raised, timeout, "await signal");
                 raised = false;
                 return wasRaised;
             } finally {

@@ -11,8 +11,8 @@ import java.time.Duration;
 import java.util.Optional;
 
 /**
- * The unit that runs the simulated etcd of a host, as systemd does: a request is carried out even if the agent that
- * made it is gone, and so is the rescue timer.
+ * A simulated systemd unit for etcd. As with systemd, queued jobs and the rescue timer keep running after the agent has
+ * died.
  */
 final class SimulatedUnit extends FakeUnit {
 
@@ -25,36 +25,36 @@ final class SimulatedUnit extends FakeUnit {
     private Runnable beforeStop = () -> {};
     private Runnable beforeLastCheck = () -> {};
 
-    /** Whether an agent is about to ask for a stop. The stop may come at any moment from now on. */
+    /** Whether an agent is inside {@link #stop}, so that the stop can take effect at any moment. */
     private boolean aboutToStop;
 
-    /** Whether systemd is stopping etcd. */
+    /** Whether a stop job is queued or running. */
     private boolean stopping;
 
-    /** Whether etcd should be running: it is started again if it ended by itself, but not if it was stopped. */
+    /** Whether systemd restarts etcd after a crash. False after a stop. */
     private boolean shouldRun = true;
 
     private boolean autoRestartPending;
     private boolean booting;
 
-    /** The {@link Node#epoch} in which etcd was down after the last stop. */
+    /** The {@link Node#epoch} after the last completed stop. */
     private int stoppedEpoch = -1;
 
     /** Whether a start was requested since the last stop, successfully or not. */
     private boolean startRequested;
 
-    /** Whether an agent has started etcd although the preflight would have forbidden it. */
+    /** Whether an agent has started etcd despite a blocking preflight finding. */
     private boolean startedHarmfully;
 
     private int failuresLeft;
     private boolean denyStarts;
 
-    /** How long a stop waits in systemd's queue. A start that comes meanwhile cancels it, and etcd keeps running. */
+    /** How long a stop job stays queued. A start during that time cancels the job, and etcd keeps running. */
     private Duration stopDelay = Duration.ZERO;
 
     private long stopStartsAtNanos;
 
-    /** Counts the stops, so that a cancelled one is not carried out with the next one. */
+    /** Identifies the current stop job, so that the event of a canceled one is ignored. */
     private int stopCount;
 
     SimulatedUnit(Scheduler scheduler, SimulatedEtcd etcd, String host) {
@@ -63,17 +63,17 @@ final class SimulatedUnit extends FakeUnit {
         this.node = etcd.node(host);
     }
 
-    /** Does something each time an agent asks for a stop, on the agent's thread, before systemd gets the request. */
+    /** Sets an action that runs on the agent's thread before each stop request reaches systemd. */
     void beforeStop(Runnable action) {
         beforeStop = action;
     }
 
-    /** Does something before an agent verifies the rescue timer, which is between its last check and the stop. */
+    /** Sets an action that runs when the agent verifies the rescue timer, between its recheck and the stop. */
     void beforeLastCheck(Runnable action) {
         beforeLastCheck = action;
     }
 
-    /** Ends etcd as a power cut does. systemd starts it again after a while, unless it has been stopped by then. */
+    /** Kills etcd. systemd restarts it after the delay, unless the unit has been stopped by then. */
     void kill(Duration restartDelay) {
         if (node.phase() == Phase.DOWN) {
             return;
@@ -87,7 +87,7 @@ final class SimulatedUnit extends FakeUnit {
         });
     }
 
-    /** The host goes down with everything that runs on it, and comes back after a while. etcd is enabled. */
+    /** Reboots the host. The unit is enabled, so etcd starts at boot. */
     void reboot(Duration downtime) {
         if (node.phase() != Phase.DOWN) {
             etcd.kill(node.host());
@@ -101,12 +101,11 @@ final class SimulatedUnit extends FakeUnit {
         });
     }
 
-    /** Whether the host is down. etcd comes back with it. */
     boolean isBooting() {
         return booting;
     }
 
-    /** Whether etcd was stopped, or is about to be, and has not come back since. */
+    /** Returns whether etcd was stopped, or is about to be, and has not become ready since. */
     boolean isDownAfterStop() {
         return aboutToStop
                 || stopping
@@ -114,17 +113,16 @@ final class SimulatedUnit extends FakeUnit {
                 || (node.epoch() == stoppedEpoch + 1 && node.phase() != Phase.READY);
     }
 
-    /** Whether systemd has a stop to carry out. */
     boolean isStopping() {
         return stopping;
     }
 
-    /** Whether etcd was stopped, and nobody has started it since. */
+    /** Returns whether etcd was stopped and has not been started since. */
     boolean isStopped() {
         return node.epoch() == stoppedEpoch;
     }
 
-    /** Whether etcd was stopped, and nobody has even asked for a start since. */
+    /** Returns whether etcd was stopped and no start has been requested since. */
     boolean isAwaitingStartRequest() {
         return isStopped() && !startRequested;
     }
@@ -141,17 +139,17 @@ final class SimulatedUnit extends FakeUnit {
         return timer.armed;
     }
 
-    /** Rejects this many of the next calls, whatever they are. */
+    /** Fails the given number of systemctl calls. */
     void failNextCalls(int calls) {
         failuresLeft = calls;
     }
 
-    /** From now on the agent may not start etcd; systemd still does. */
+    /** Denies all further start requests of the agent. The rescue timer can still start etcd. */
     void denyStarts() {
         denyStarts = true;
     }
 
-    /** From now on, each stop waits this long before it begins. */
+    /** Keeps all further stop jobs queued for the given time. */
     void delayStops(Duration delay) {
         stopDelay = delay;
     }
@@ -217,8 +215,8 @@ final class SimulatedUnit extends FakeUnit {
                 }
             });
         }
-        if (!scheduler.waitUntil(() -> !stopping, timeout, "waits for the stop")) {
-            throw new UnitException("etcd still runs after " + timeout.toSeconds() + " s");
+        if (!scheduler.waitUntil(() -> !stopping, timeout, "await stop")) {
+            throw new UnitException("etcd is still running after " + timeout.toSeconds() + " s");
         }
     }
 
@@ -244,7 +242,7 @@ final class SimulatedUnit extends FakeUnit {
         startWhenStopped();
     }
 
-    /** A start that comes while etcd is stopping takes effect once it has stopped. */
+    /** A start during a running stop job takes effect after that job has completed. */
     private void startWhenStopped() {
         shouldRun = true;
         autoRestartPending = false;
@@ -299,7 +297,7 @@ final class SimulatedUnit extends FakeUnit {
 
         @Override
         public String description() {
-            return "systemd starts etcd " + RESCUE_DELAY.toMinutes() + " minutes after the agent was heard last";
+            return "systemd starts etcd " + RESCUE_DELAY.toMinutes() + " minutes after the timer was last armed";
         }
     }
 }

@@ -9,11 +9,12 @@ import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.List;
 import java.util.Queue;
+import org.jspecify.annotations.Nullable;
 
-/** A watch at one member, and the thread that calls its listener. */
+/** A watch on one member, and the thread that calls its listener. */
 final class SimulatedWatch implements Watch, Runnable {
 
-    /** After this much silence, a connection counts as dead: gRPC probes it after 10 s, and waits 5 s for an answer. */
+    /** gRPC sends a keepalive ping after 10 s, and waits 5 s for the response. */
     private static final Duration KEEPALIVE_TIMEOUT = Duration.ofSeconds(15);
 
     private static final Duration MAX_LATENCY = Duration.ofMillis(5);
@@ -27,10 +28,10 @@ final class SimulatedWatch implements Watch, Runnable {
     private final SimulatedEtcd etcd;
     private final Scheduler scheduler;
     private final Queue<WatchEvent> pendingEvents = new ArrayDeque<>();
-    private String cancelReason = "";
+    private @Nullable String cancelReason;
     private boolean closed;
 
-    /** @param host the host of the process that watches */
+    /** Creates a watch for a client on {@code host}. */
     SimulatedWatch(
             Node member, String host, String prefix, WatchListener listener, SimulatedEtcd etcd, Scheduler scheduler) {
         this.member = member;
@@ -55,20 +56,19 @@ final class SimulatedWatch implements Watch, Runnable {
         }
     }
 
-    /** Reports everything that the member sends, and returns why it stops. */
+    /** Delivers events until the watch ends, and returns the reason. */
     private String deliverEvents() {
-        scheduler.sleep(
-                scheduler.randomDuration(Duration.ZERO, MAX_LATENCY), "asks", member.host(), "to watch", prefix);
+        scheduler.sleep(scheduler.randomDuration(Duration.ZERO, MAX_LATENCY), "call", member.host(), "watch", prefix);
         int epoch = member.epoch();
         if (!member.isListening()) {
-            return "connection refused; nothing listens there";
+            return "connection refused";
         }
         scheduler.waitUntil(
                 () -> closed || member.epoch() != epoch || (isConnected() && member.isReady()),
                 KEEPALIVE_TIMEOUT,
-                "waits for it");
+                "await connection");
         if (closed || member.epoch() != epoch || !isConnected() || !member.isReady()) {
-            return "no answer";
+            return "timed out";
         }
         try {
             etcd.addWatch(this, member);
@@ -80,22 +80,22 @@ final class SimulatedWatch implements Watch, Runnable {
             scheduler.waitUntil(
                     () -> hasEnded(epoch) || !isConnected() || hasDeliverableEvent(),
                     Scheduler.FOREVER,
-                    "watches",
+                    "await events",
                     prefix);
             if (hasEnded(epoch)) {
-                return cancelReason.isEmpty() ? "it closed the connection: it stopped" : cancelReason;
+                return cancelReason == null ? "connection closed by the server" : cancelReason;
             }
             if (isConnected()) {
                 listener.onChange(pendingEvents.remove().keys());
             } else if (!scheduler.waitUntil(
-                    () -> hasEnded(epoch) || isConnected(), KEEPALIVE_TIMEOUT, "hears nothing from", member.host())) {
-                return "no answer";
+                    () -> hasEnded(epoch) || isConnected(), KEEPALIVE_TIMEOUT, "partitioned from", member.host())) {
+                return "timed out";
             }
         }
     }
 
     private boolean hasEnded(int epoch) {
-        return closed || !cancelReason.isEmpty() || member.epoch() != epoch;
+        return closed || cancelled != null || member.epoch() != epoch;
     }
 
     private boolean isConnected() {
@@ -107,7 +107,7 @@ final class SimulatedWatch implements Watch, Runnable {
                 && member.hasApplied(pendingEvents.element().index());
     }
 
-    /** An entry of the log has changed some of these keys. The member may not have this entry yet. */
+    /** Queues the changes of a log entry. They are delivered once the member has applied it. */
     void enqueue(List<String> keys, long index) {
         List<String> watched =
                 keys.stream().filter(key -> key.startsWith(prefix)).toList();
@@ -116,7 +116,7 @@ final class SimulatedWatch implements Watch, Runnable {
         }
     }
 
-    /** The member sends nothing more. */
+    /** Cancels the watch from the server side. */
     void cancel(String reason) {
         cancelReason = reason;
     }

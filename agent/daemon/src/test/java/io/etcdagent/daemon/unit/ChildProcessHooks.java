@@ -13,13 +13,9 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 
-/**
- * Runs steps as child processes of the agent and as its user, for machines without systemd. Do not use this in an agent
- * that is a systemd service: when the service is stopped, systemd ends all processes of its control group.
- */
+/** Runs hooks as child processes of the agent, for tests and the quickstart. See {@link ChildProcessUnit}. */
 public final class ChildProcessHooks implements Hooks {
 
-    /** The most that one call reads from the output. */
     private static final int MOST_BYTES = 64 << 10;
 
     private final HookDirectory files;
@@ -27,18 +23,20 @@ public final class ChildProcessHooks implements Hooks {
     private final Path output;
 
     /**
-     * @param directory the directory of the steps; it and the steps must belong to root or to the agent's user
-     * @param stateDirectory the agent's state directory, created if needed
+     * Creates a runner for the hooks in a directory.
+     *
+     * @param directory must be owned by root or the agent's user, as must the hooks in it
+     * @param stateDirectory created if necessary
      */
     public ChildProcessHooks(Path directory, Path stateDirectory) throws UnitException {
         try {
             Path state = Files.createDirectories(stateDirectory).toRealPath();
-            int agent = ReadAccess.effectiveUid();
-            this.files = new HookDirectory(directory.toAbsolutePath(), agent == 0 ? Set.of(0) : Set.of(0, agent));
-            this.processes = new DetachedProcesses("the step", "STEP_BY_ETCD_AGENT_IN", state);
-            this.output = state.resolve("between.output");
+            int uid = ReadAccess.effectiveUid();
+            this.files = new HookDirectory(directory.toAbsolutePath(), uid == 0 ? Set.of(0) : Set.of(0, uid));
+            this.processes = new DetachedProcesses("the hook", "HOOK_BY_ETCD_AGENT_IN", state);
+            this.output = state.resolve("hook.output");
         } catch (IOException e) {
-            throw new UnitException("the state directory " + stateDirectory + " cannot be used: " + e, e);
+            throw new UnitException("Cannot use the state directory " + stateDirectory + ": " + e, e);
         }
     }
 
@@ -56,18 +54,18 @@ public final class ChildProcessHooks implements Hooks {
         try {
             List<ProcessRef> running = processes.findRunning();
             if (!running.isEmpty()) {
-                throw new UnitException("an earlier step is still running; see 'ps -o pid,user,stat,cmd -p "
-                        + running.get(0).pid() + "'");
+                throw new UnitException("A previous hook is still running. Check with: ps -o pid,user,stat,cmd -p "
+                        + running.get(0).pid());
             }
             Files.deleteIfExists(output);
             Path file = files.directory().resolve(name);
             return new DirectStep(name, Optional.of(processes.start(file, Path.of("/"), Map.of(), output)));
         } catch (IOException e) {
-            throw new UnitException("the step " + name + " cannot be started: " + e.getMessage(), e);
+            throw new UnitException("Cannot start hook " + name + ": " + e.getMessage(), e);
         }
     }
 
-    /** {@inheritDoc} A step that has ended is not found: only the process that started it knows its result. */
+    /** {@inheritDoc} A hook that has exited is not found, because only its parent gets the exit status. */
     @Override
     public Optional<RunningHook> findRunning(String name) throws UnitException {
         RunningHook step = new DirectStep(name, Optional.empty());
@@ -80,7 +78,7 @@ public final class ChildProcessHooks implements Hooks {
         private final Optional<ProcessRef> child;
         private long position;
 
-        /** @param child empty if an earlier process of the agent started the step */
+        /** Creates a handle. {@code child} is empty if a previous agent process started the hook. */
         DirectStep(String name, Optional<ProcessRef> child) {
             this.name = name;
             this.child = child;
@@ -91,7 +89,7 @@ public final class ChildProcessHooks implements Hooks {
             return name;
         }
 
-        /** {@inheritDoc} An incomplete line is held back until the rest of it comes, or the step has ended. */
+        /** {@inheritDoc} An incomplete line is withheld until it is complete or the hook has exited. */
         @Override
         public List<String> readNewLines() throws UnitException {
             boolean complete = result().isPresent();
@@ -112,7 +110,7 @@ public final class ChildProcessHooks implements Hooks {
                         .toList();
             } catch (IOException e) {
                 throw new UnitException(
-                        "the output of the step " + name + ", " + output + ", cannot be read: " + e.getMessage(), e);
+                        "Cannot read the output of hook " + name + " from " + output + ": " + e.getMessage(), e);
             }
         }
 
@@ -126,15 +124,15 @@ public final class ChildProcessHooks implements Hooks {
                 }
             } catch (IOException e) {
                 throw new UnitException(
-                        "it is not known whether the step " + name + " is still running: " + e.getMessage(), e);
+                        "Cannot determine whether hook " + name + " is still running: " + e.getMessage(), e);
             }
             int exit = child.flatMap(ProcessRef::exitStatus).orElse(-1);
             if (exit == 0) {
                 return Optional.of(new HookResult(true, "exit status 0"));
             }
             String words = exit < 0
-                    ? "exit status unknown, because the agent was restarted meanwhile"
-                    : "exit status " + exit + (exit > 128 ? ", for a process ended by signal " + (exit - 128) : "");
+                    ? "exit status unknown because the agent was restarted"
+                    : "exit status " + exit + (exit > 128 ? ", killed by signal " + (exit - 128) : "");
             return Optional.of(new HookResult(false, words + " (output: " + output + ")"));
         }
 
@@ -143,7 +141,7 @@ public final class ChildProcessHooks implements Hooks {
             try {
                 processes.terminate(child, deadline);
             } catch (IOException e) {
-                throw new UnitException("the step " + name + " was not stopped: " + e.getMessage(), e);
+                throw new UnitException("Cannot stop hook " + name + ": " + e.getMessage(), e);
             }
         }
     }

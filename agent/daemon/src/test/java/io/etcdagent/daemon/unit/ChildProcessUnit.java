@@ -15,12 +15,11 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Runs etcd as a child process of the agent, for machines without systemd. etcd outlives the agent, and the next agent
- * finds it again. Do not use this in an agent that is a systemd service: when the service is stopped, systemd ends all
- * processes of its control group.
+ * Runs etcd as a child process, for tests and the quickstart. etcd outlives the agent, and a restarted agent finds it
+ * again. Unsuitable under systemd, which kills the whole control group when the agent's service stops.
  *
- * <p>If the agent dies while it starts etcd, the next agent can start a second etcd beside the first. That one waits
- * for the lock on the database and changes nothing, and a stop ends both.
+ * <p>If the agent dies while starting etcd, its successor may start a second process. That one blocks on the database
+ * file lock without changing anything, and a stop terminates both.
  */
 public final class ChildProcessUnit implements EtcdUnit {
 
@@ -29,7 +28,7 @@ public final class ChildProcessUnit implements EtcdUnit {
     /** How long a start waits for an etcd that is still stopping. */
     private static final Duration PENDING_STOP_TIMEOUT = Duration.ofSeconds(30);
 
-    /** Written to the log before each run, to tell the runs apart. */
+    /** Written to the log before each start, to separate the invocations. */
     private static final String START_MARKER = "etcd-agent: starts etcd";
 
     private final Path binary;
@@ -39,17 +38,18 @@ public final class ChildProcessUnit implements EtcdUnit {
     private final DetachedProcesses processes;
     private final JoinSettings joinSettings;
 
-    /** The newest known run of etcd; it may have ended. */
+    /** The latest known etcd process, which may have exited. */
     private volatile Optional<ProcessRef> process;
 
-    /** Whether that run was told to stop. */
+    /** Whether a stop of that process was requested. */
     private volatile boolean stopped;
 
     /**
-     * @param binary the etcd program
-     * @param environment etcd's settings, {@code ETCD_*}; relative paths in them start at the state directory
-     * @param stateDirectory the agent's state directory, created if needed. Two units must not share it
-     * @param logFile etcd's output is appended here
+     * Creates the unit, adopting an etcd that is already running.
+     *
+     * @param environment etcd's {@code ETCD_*} variables; relative paths are resolved against the state directory
+     * @param stateDirectory created if necessary; must not be shared with another unit
+     * @param logFile the file to which etcd's output is appended
      */
     public ChildProcessUnit(Path binary, Map<String, String> environment, Path stateDirectory, Path logFile)
             throws UnitException {
@@ -58,7 +58,7 @@ public final class ChildProcessUnit implements EtcdUnit {
         this.logFile = logFile.toAbsolutePath();
         try {
             this.stateDirectory = Files.createDirectories(stateDirectory).toRealPath();
-            // The name does not begin with ETCD_, because etcd warns about each such variable that it does not know.
+            // Not prefixed with ETCD_, because etcd warns about unknown variables with that prefix.
             this.processes = new DetachedProcesses("etcd", "RUN_BY_ETCD_AGENT_IN", this.stateDirectory);
             this.process = findRunning();
             Path joinFile = joinFile(this.stateDirectory);
@@ -67,19 +67,16 @@ public final class ChildProcessUnit implements EtcdUnit {
             }
             this.joinSettings = new JoinSettings(joinFile, this::configFileBlocker);
         } catch (IOException e) {
-            throw new UnitException("the state directory " + stateDirectory + " cannot be used: " + e, e);
+            throw new UnitException("Cannot use the state directory " + stateDirectory + ": " + e, e);
         }
     }
 
-    /**
-     * An etcd that an earlier agent started. If there are several, this is the oldest, because that one has the
-     * database.
-     */
+    /** Finds an etcd started by a previous agent. Of several, the oldest holds the database file lock. */
     private Optional<ProcessRef> findRunning() throws IOException {
         return processes.findRunning().stream().findFirst();
     }
 
-    /** The file of its {@link JoinSettings}. */
+    /** Returns the file that holds the {@link JoinSettings}. */
     public static Path joinFile(Path stateDirectory) {
         return stateDirectory.resolve("etcd.join");
     }
@@ -88,9 +85,9 @@ public final class ChildProcessUnit implements EtcdUnit {
         String file = environment.getOrDefault("ETCD_CONFIG_FILE", "");
         return file.isEmpty()
                 ? Optional.empty()
-                : Optional.of("etcd takes all its settings from " + file
+                : Optional.of("etcd reads its settings from " + file
                         + " (ETCD_CONFIG_FILE) and ignores environment variables. Move these settings to etcd.env, as"
-                        + " ETCD_… variables, remove ETCD_CONFIG_FILE, and restart the agent");
+                        + " ETCD_* variables, remove ETCD_CONFIG_FILE, and restart the agent");
     }
 
     @Override
@@ -109,7 +106,7 @@ public final class ChildProcessUnit implements EtcdUnit {
                 "etcd-agentctl stop");
     }
 
-    /** {@inheritDoc} Uses the states that systemd has for a service. */
+    /** {@inheritDoc} Emulates the states of a systemd service. */
     @Override
     public UnitState state() throws UnitException {
         Optional<ProcessRef> current = process;
@@ -132,7 +129,7 @@ public final class ChildProcessUnit implements EtcdUnit {
                         0);
             }
         } catch (IOException e) {
-            throw new UnitException("the processes of this host cannot be inspected: " + e.getMessage(), e);
+            throw new UnitException("Cannot list processes: " + e.getMessage(), e);
         }
         int exitStatus = latest.exitStatus().orElse(-1);
         if (stopped || exitStatus == 0) {
@@ -151,7 +148,7 @@ public final class ChildProcessUnit implements EtcdUnit {
                 processes.terminate(process, timeout);
             }
         } catch (IOException e) {
-            throw new UnitException("etcd was not stopped: " + e.getMessage(), e);
+            throw new UnitException("Cannot stop etcd: " + e.getMessage(), e);
         }
     }
 
@@ -162,8 +159,7 @@ public final class ChildProcessUnit implements EtcdUnit {
     /**
      * {@inheritDoc}
      *
-     * <p>An etcd that is still stopping is ended first. Otherwise it would exit a moment later, and nobody would start
-     * it again.
+     * <p>A pending stop is completed first. Otherwise etcd would exit a moment later and stay down.
      */
     @Override
     public synchronized void start() throws UnitException {
@@ -178,13 +174,13 @@ public final class ChildProcessUnit implements EtcdUnit {
             process = running.isPresent() ? running : Optional.of(launch());
             stopped = false;
         } catch (IOException e) {
-            throw new UnitException("etcd cannot be started: " + e.getMessage(), e);
+            throw new UnitException("Cannot start etcd: " + e.getMessage(), e);
         }
     }
 
     private ProcessRef launch() throws IOException {
         if (!Files.isExecutable(binary)) {
-            throw new IOException("there is no program " + binary);
+            throw new IOException(binary + " is not an executable file");
         }
         Map<String, String> variables = new HashMap<>(environment);
         variables.putAll(joinSettings.readVariables());
@@ -192,13 +188,13 @@ public final class ChildProcessUnit implements EtcdUnit {
         return processes.start(binary, stateDirectory, variables, logFile);
     }
 
-    /** Begins with a line break, because an etcd that was killed may have left half a line. */
+    /** The marker starts with a newline, because a killed etcd may have left an incomplete line. */
     private void writeStartMarker() {
         try {
             Files.writeString(
                     logFile, "\n" + START_MARKER + "\n", StandardOpenOption.CREATE, StandardOpenOption.APPEND);
         } catch (IOException e) {
-            log.warn("The start of etcd could not be noted in its log {}: {}", logFile, e.toString());
+            log.warn("Cannot write the start marker to {}: {}", logFile, e.toString());
         }
     }
 
@@ -207,7 +203,7 @@ public final class ChildProcessUnit implements EtcdUnit {
         try {
             return LogTail.read(logFile, lines);
         } catch (IOException e) {
-            throw new UnitException("etcd's log " + logFile + " cannot be read: " + e.getMessage(), e);
+            throw new UnitException("Cannot read " + logFile + ": " + e.getMessage(), e);
         }
     }
 
@@ -222,14 +218,13 @@ public final class ChildProcessUnit implements EtcdUnit {
     }
 
     /**
-     * {@inheritDoc} All runs write to one file. So this returns only the log of the newest run, and only if this agent
-     * started it.
+     * {@inheritDoc} All invocations share one file, so only the latest is available, and only if this agent started it.
      */
     @Override
     public List<String> invocationLog(String invocation, int lines) throws UnitException {
-        boolean startedHere = process.filter(
-                        latest -> latest.child().isPresent() && latest.id().equals(invocation))
-                .isPresent();
+        ProcessRef latest = process.orElse(null);
+        boolean startedHere =
+                latest != null && latest.child().isPresent() && latest.id().equals(invocation);
         return startedHere ? invocationLog(lines) : List.of();
     }
 
@@ -243,9 +238,7 @@ public final class ChildProcessUnit implements EtcdUnit {
         return new NoRescueTimer();
     }
 
-    /**
-     * Does nothing: without systemd nothing outside the agent could run a timer. {@link #description} tells operators.
-     */
+    /** Without systemd, nothing outside the agent could run a timer. */
     private static final class NoRescueTimer implements RescueTimer {
 
         @Override

@@ -20,28 +20,32 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Processes that the agent starts on machines without systemd, and that outlive it. Each has its own session, so it
- * gets no signals from the agent's terminal. It writes to a file, because a pipe would break when the agent ends. It
- * does not inherit variables that are meant for the agent, such as {@code NOTIFY_SOCKET}.
+ * Starts and tracks child processes that outlive the agent. Each runs in its own session, so that it gets no signals
+ * from the agent's terminal, and writes to a file, because a pipe would break when the agent exits. It does not inherit
+ * the agent's variables, such as {@code NOTIFY_SOCKET}.
  *
- * <p>The next agent finds these processes by a mark in their environment, which their children inherit.
+ * <p>A restarted agent finds these processes and their descendants by a marker in their environment.
  */
 final class DetachedProcesses {
 
     /**
-     * A process, identified by its pid and its start time, because the kernel reuses pids.
+     * Identifies a process by PID and start time, because PIDs are reused.
      *
-     * @param startTicks clock ticks from boot to its start, field 22 of {@code /proc/PID/stat} (proc(5))
-     * @param child present only if this very process of the agent started it: only a parent learns how a process ends
+     * @param startTicks the start time in clock ticks since boot, field 22 of {@code /proc/PID/stat} (proc(5))
+     * @param child present only if this JVM started the process, since only a parent gets the exit status
      */
     record ProcessRef(long pid, long startTicks, Optional<Process> child) {
 
-        /** An id that is the same for every process of the agent. */
+        /** Returns an ID that is stable across agent restarts. */
         String id() {
             return pid + ":" + startTicks;
         }
 
-        /** @throws IOException if that is not known; then it may be running */
+        /**
+         * Returns whether the process is running.
+         *
+         * @throws IOException if that cannot be determined
+         */
         boolean isRunning() throws IOException {
             return child.isPresent()
                     ? child.get().isAlive()
@@ -49,8 +53,8 @@ final class DetachedProcesses {
         }
 
         /**
-         * The exit status of a process that has ended: 0 for success, 128 plus the number of a signal; empty if it is
-         * not known.
+         * Returns the exit status (128 plus the signal number for a killed process), or empty if this JVM is not the
+         * parent.
          */
         Optional<Integer> exitStatus() {
             return child.map(Process::exitValue);
@@ -66,9 +70,11 @@ final class DetachedProcesses {
     private final String markerValue;
 
     /**
-     * @param description what the processes are, for operators
-     * @param markerName an environment variable that nothing else uses
-     * @param stateDirectory the agent's state directory, absolute and without symbolic links; no two agents share one
+     * Creates a tracker for the processes of one agent.
+     *
+     * @param description names the processes in messages
+     * @param markerName an otherwise unused environment variable
+     * @param stateDirectory the real path of the agent's state directory, which is the value of the marker
      */
     DetachedProcesses(String description, String markerName, Path stateDirectory) {
         this.description = description;
@@ -80,12 +86,11 @@ final class DetachedProcesses {
      * Starts a program.
      *
      * @param environment variables in addition to the agent's {@code PATH} and {@code HOME}
-     * @param output the program's output is appended here
+     * @param output the file to which the program's output is appended
      */
     ProcessRef start(Path program, Path workingDirectory, Map<String, String> environment, Path output)
             throws IOException {
-        // A child of the JVM is no process group leader, so setsid(1) does not fork: the program replaces setsid, and
-        // is the process that is returned.
+        // A child of the JVM is not a process group leader, so setsid(1) execs the program without forking.
         ProcessBuilder builder = new ProcessBuilder("setsid", program.toString())
                 .directory(workingDirectory.toFile())
                 .redirectInput(new File("/dev/null"))
@@ -98,10 +103,7 @@ final class DetachedProcesses {
         return new ProcessRef(child.pid(), startTicks(child.pid()).orElse(0L), Optional.of(child));
     }
 
-    /**
-     * The start time of the process that has this pid now; empty if there is none. A zombie counts as none: it runs
-     * nothing and has no files open.
-     */
+    /** Returns the start time of the process with this PID, or empty if there is none or it is a zombie. */
     private static Optional<Long> startTicks(long pid) throws IOException {
         Path process = PROC.resolve(Long.toString(pid));
         String stat;
@@ -113,16 +115,14 @@ final class DetachedProcesses {
             }
             throw e;
         }
-        // The format is PID (COMMAND) STATE ... The command can be any text, even with brackets and blanks. STATE is
-        // field 3.
+        // The format is "PID (COMMAND) STATE ...", where COMMAND may contain parentheses and spaces. STATE is field 3.
         String[] fields = stat.substring(stat.lastIndexOf(')') + 2).split(" ", -1);
-        // The main thread can be a zombie while others still run and have files open. Field 20 is the number of
-        // threads.
+        // The main thread can be a zombie while other threads still hold files open. Field 20 is the thread count.
         boolean exited = fields[0].equals("Z") && fields[17].equals("1");
         return exited ? Optional.empty() : Optional.of(Long.parseLong(fields[19]));
     }
 
-    /** All running processes, oldest first. */
+    /** Returns all marked processes, oldest first. */
     List<ProcessRef> findRunning() throws IOException {
         List<ProcessRef> marked = new ArrayList<>();
         try (DirectoryStream<Path> processes = Files.newDirectoryStream(PROC, "[0-9]*")) {
@@ -141,12 +141,12 @@ final class DetachedProcesses {
         try {
             return ("\0" + read(process.resolve("environ"))).contains("\0" + markerName + "=" + markerValue + "\0");
         } catch (IOException e) {
-            // It belongs to another user, is a kernel thread, or has just ended.
+            // The process belongs to another user, is a kernel thread, or has just exited.
             return false;
         }
     }
 
-    /** Reads with a stream: a channel would fail in an interrupted thread, which would then see no processes at all. */
+    /** Uses a stream, because a channel would fail in an interrupted thread and hide all processes. */
     private static String read(Path file) throws IOException {
         try (InputStream in = new FileInputStream(file.toFile())) {
             return new String(in.readAllBytes(), StandardCharsets.UTF_8);
@@ -154,16 +154,15 @@ final class DetachedProcesses {
     }
 
     /**
-     * Ends all processes as systemd does: SIGTERM, time to finish, then SIGKILL (systemd.kill(5)). Returns when none is
-     * left.
+     * Terminates all marked processes as systemd does: SIGTERM, a grace period, then SIGKILL (systemd.kill(5)).
      *
-     * @param child a process that this agent started. Until its program is running, it has no mark in its environment
-     * @throws UnitException if a process is left after the deadline
+     * @param child a process that was just started, and may not have the marker yet
+     * @throws UnitException if a process is still running after the timeout
      */
     void terminate(Optional<ProcessRef> child, Duration timeout) throws UnitException, IOException {
         Deadline deadline = Deadline.after(timeout, System::nanoTime);
         Deadline killDeadline = Deadline.after(timeout.multipliedBy(3).dividedBy(4), System::nanoTime);
-        // Until the signal reaches them, the processes can start others.
+        // Loops because the processes can fork before the signal reaches them.
         for (List<ProcessRef> remaining = findRemaining(child);
                 !remaining.isEmpty();
                 remaining = findRemaining(child)) {
@@ -171,22 +170,21 @@ final class DetachedProcesses {
                     + String.join(", ", remaining.stream().map(ProcessRef::id).toList()) + ")";
             if (deadline.isExpired()) {
                 throw new UnitException(label + " is still running " + timeout.toSeconds()
-                        + " s after it was told to stop, in spite of SIGKILL. Either this user may not signal it, or"
-                        + " it is waiting for a disk that does not respond: 'ps -o pid,user,stat,wchan:30,cmd -p "
-                        + remaining.get(0).pid() + "' shows which");
+                        + " s after the stop request, despite SIGKILL. It may belong to another user or be blocked on I/O."
+                        + " Check with: ps -o pid,user,stat,wchan:30,cmd -p "
+                        + remaining.get(0).pid());
             }
             boolean kill = killDeadline.isExpired();
             if (kill) {
                 log.warn("{} did not exit in time after SIGTERM; sending SIGKILL", label);
             }
             for (ProcessRef process : remaining) {
-                // Get the handle first: it remembers the start time, too, and never signals another process that got
-                // the same pid later.
+                // Get the handle first: it records the start time, so it never signals a process that reuses the PID.
                 Optional<ProcessHandle> handle = ProcessHandle.of(process.pid());
                 if (handle.isPresent() && process.isRunning()) {
                     boolean sent =
                             kill ? handle.get().destroyForcibly() : handle.get().destroy();
-                    log.debug("process {} was told to end: {}", process.id(), sent);
+                    log.debug("Signal sent to process {}: {}", process.id(), sent);
                 }
             }
             try {
@@ -197,15 +195,12 @@ final class DetachedProcesses {
                 }
             } catch (InterruptedException e) {
                 Thread.currentThread().interrupt();
-                throw new UnitException("interrupted while " + label + " was ending", e);
+                throw new UnitException("Interrupted while stopping " + label, e);
             }
         }
     }
 
-    /**
-     * The processes that are left. The known one counts until this process has noticed its end, and so knows its exit
-     * status.
-     */
+    /** Returns the remaining processes. The child counts until it has been reaped and its exit status is available. */
     private List<ProcessRef> findRemaining(Optional<ProcessRef> child) throws IOException {
         List<ProcessRef> marked = findRunning();
         return marked.isEmpty() && child.isPresent() && child.get().isRunning() ? List.of(child.get()) : marked;
