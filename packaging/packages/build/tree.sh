@@ -116,7 +116,7 @@ print_commands() {
 # In the agent's help, each setting has three lines: name, description and default.
 print_settings() {
     "$tree/usr/sbin/etcd-agent" --help | as_mdoc |
-        sed -n '/^  [^ ]*ETCD_AGENT_/ { s/^  /.It Ev /p; n; s/^ *//p; n; /unset by default/d; s/^ */.br\n/p }'
+        sed -n '/^  [^ ]*ETCD_AGENT_/ { s/^  /.It Ev /p; n; s/^ *//p; n; /Default: none$/d; s/^ */.br\n/p }'
 }
 
 # Extracts the metrics table from Metric.java. Groups are separated by empty lines.

@@ -39,35 +39,35 @@ final class JournalLogFormatter extends Formatter {
     }
 
     @Override
-    public String format(LogRecord event) {
+    public String format(LogRecord logRecord) {
         StringBuilder lines = new StringBuilder();
-        String start = forJournal ? "<" + priority(event.getLevel()) + ">" : plainStart(event);
-        line(lines, start, formatMessage(event));
-        Throwable thrown = event.getThrown();
+        String prefix = forJournal ? "<" + priority(logRecord.getLevel()) + ">" : timestampPrefix(logRecord);
+        appendLine(lines, prefix, formatMessage(logRecord));
+        Throwable thrown = logRecord.getThrown();
         if (thrown != null) {
             StringWriter trace = new StringWriter();
             thrown.printStackTrace(new PrintWriter(trace));
             // Indented, because an exception message can also contain line breaks.
-            trace.toString().lines().forEach(text -> line(lines, start + "  ", text));
+            trace.toString().lines().forEach(text -> appendLine(lines, prefix + "  ", text));
         }
         return lines.toString();
     }
 
     /** Escapes line breaks, so that untrusted text cannot forge a log line. */
-    private static void line(StringBuilder lines, String start, String text) {
-        lines.append(start)
+    private static void appendLine(StringBuilder lines, String prefix, String text) {
+        lines.append(prefix)
                 .append(text.replace("\r", "\\r").replace("\n", "\\n"))
                 .append('\n');
     }
 
-    private static String plainStart(LogRecord event) {
-        String level = switch (priority(event.getLevel())) {
+    private static String timestampPrefix(LogRecord logRecord) {
+        String level = switch (priority(logRecord.getLevel())) {
             case 3 -> "error";
             case 4 -> "warn";
             case 6 -> "info";
             default -> "debug";
         };
-        return Instant.ofEpochMilli(event.getMillis()).truncatedTo(ChronoUnit.MILLIS) + " " + level + " ";
+        return Instant.ofEpochMilli(logRecord.getMillis()).truncatedTo(ChronoUnit.MILLIS) + " " + level + " ";
     }
 
     /** Returns the syslog priority: 3 error, 4 warning, 6 info, 7 debug. */

@@ -73,16 +73,16 @@ class LayersTest {
     /** The shipped classes of all modules. */
     private static final JavaClasses CLASSES = new ClassFileImporter()
             .withImportOption(ImportOption.Predefined.DO_NOT_INCLUDE_TESTS)
-            .withImportOption(place -> !place.contains("/testkit/") && !place.contains("-tests.jar"))
+            .withImportOption(location -> !location.contains("/testkit/") && !location.contains("-tests.jar"))
             .importPackages("io.etcdagent");
 
     @Test
-    void everyPackageHasItsPlace() {
-        Set<String> known = new HashSet<>(LAYERS);
-        known.add(ADAPTERS);
+    void layers_listEveryPackage() {
+        Set<String> expected = new HashSet<>(LAYERS);
+        expected.add(ADAPTERS);
 
         assertEquals(
-                new TreeSet<>(known),
+                new TreeSet<>(expected),
                 CLASSES.stream()
                         .map(JavaClass::getPackageName)
                         .filter(name -> name.startsWith(DAEMON + "."))
@@ -91,18 +91,18 @@ class LayersTest {
     }
 
     @Test
-    void arrowsPointDownwardOnly() {
-        for (int place = 0; place < LAYERS.size(); place++) {
-            String[] above = Stream.concat(
+    void layers_dependOnlyOnLowerLayers() {
+        for (int index = 0; index < LAYERS.size(); index++) {
+            String[] higherLayers = Stream.concat(
                             Stream.of(DAEMON, packageOf(ADAPTERS)),
-                            LAYERS.subList(0, place).stream().map(LayersTest::packageOf))
+                            LAYERS.subList(0, index).stream().map(LayersTest::packageOf))
                     .toArray(String[]::new);
             noClasses()
                     .that()
-                    .resideInAPackage(packageOf(LAYERS.get(place)))
+                    .resideInAPackage(packageOf(LAYERS.get(index)))
                     .should()
                     .dependOnClassesThat()
-                    .resideInAnyPackage(above)
+                    .resideInAnyPackage(higherLayers)
                     .check(CLASSES);
         }
     }
@@ -128,7 +128,7 @@ class LayersTest {
 
     /** S6: every start of etcd goes through the preflight check. */
     @Test
-    void operationsStartEtcdInOnePlace() {
+    void unitStart_isCalledOnlyByEtcdStarter() {
         noClasses()
                 .that()
                 .resideOutsideOfPackage(packageOf("unit"))
@@ -170,12 +170,12 @@ class LayersTest {
     }
 
     @Test
-    void packagesHaveNoCycles() {
+    void packages_haveNoCycles() {
         slices().matching("io.etcdagent.(**)").should().beFreeOfCycles().check(CLASSES);
     }
 
     @Test
-    void onlyEtcdSpeaksGrpc() {
+    void grpc_isUsedOnlyByEtcdPackage() {
         noClasses()
                 .that()
                 .resideOutsideOfPackage(packageOf("etcd"))
@@ -187,7 +187,7 @@ class LayersTest {
 
     /** The HTTP server is generic. It depends only on the interface for streaming a response body. */
     @Test
-    void theHttpServerKnowsNothingOfTheAgent() {
+    void httpPackage_doesNotDependOnAgentLogic() {
         noClasses()
                 .that()
                 .resideInAPackage(packageOf("http"))
@@ -201,7 +201,7 @@ class LayersTest {
     }
 
     @Test
-    void onlyConnectionsSupervisionEtcdAndTheSharedThreadsTouchNetty() {
+    void netty_isUsedOnlyByNetworkCode() {
         noClasses()
                 .that()
                 .resideOutsideOfPackages(packageOf("http"), packageOf("supervision"), packageOf("etcd"))
@@ -215,7 +215,7 @@ class LayersTest {
 
     /** Keeps the client library small. */
     @Test
-    void theProtocolKnowsNothingOfTheDaemonAndItsLibraries() {
+    void protocolModule_doesNotDependOnDaemon() {
         noClasses()
                 .that()
                 .resideInAPackage("io.etcdagent.protocol..")
@@ -227,7 +227,7 @@ class LayersTest {
 
     /** The datadir module is also used offline by etcd-agentctl. */
     @Test
-    void theReadersOfFilesKnowNothingOfTheRest() {
+    void datadirModule_isSelfContained() {
         noClasses()
                 .that()
                 .resideInAPackage("io.etcdagent.datadir..")
@@ -240,19 +240,19 @@ class LayersTest {
 
     /** The wall clock can jump, so all timestamps come from an injected clock. */
     @Test
-    void nobodyReadsTheWallClockByItself() {
+    void wallClock_isNeverReadDirectly() {
         noClasses().should().callMethod(System.class, "currentTimeMillis").check(CLASSES);
         noClasses().should().callMethod(Instant.class, "now").check(CLASSES);
     }
 
     /** The other rules would pass vacuously if the classes were not found. */
     @Test
-    void theClassesOfAllModulesAreLookedAt() {
+    void importedClasses_coverAllModulesAndNoTests() {
         assertTrue(CLASSES.contain("io.etcdagent.daemon.Agent"));
         assertTrue(CLASSES.contain("io.etcdagent.protocol.json.Messages"));
         assertTrue(CLASSES.contain("io.etcdagent.systemd.UnitName"));
         assertTrue(CLASSES.contain("io.etcdagent.datadir.wal.WalReader"));
-        assertTrue(CLASSES.stream().noneMatch(found -> found.getName().endsWith("Test")));
+        assertTrue(CLASSES.stream().noneMatch(javaClass -> javaClass.getName().endsWith("Test")));
     }
 
     private static String packageOf(String layer) {

@@ -333,7 +333,7 @@ class AgentSimulationTest {
                     stopViolation = host.name + " was stopped without a recent read from " + peer.name;
                 }
             }
-            if (wrongStop != null) {
+            if (stopViolation != null) {
                 scheduler.record(stopViolation);
             }
         }

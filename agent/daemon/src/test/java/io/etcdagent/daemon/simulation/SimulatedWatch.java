@@ -95,7 +95,7 @@ final class SimulatedWatch implements Watch, Runnable {
     }
 
     private boolean hasEnded(int epoch) {
-        return closed || cancelled != null || member.epoch() != epoch;
+        return closed || cancelReason != null || member.epoch() != epoch;
     }
 
     private boolean isConnected() {

@@ -16,9 +16,9 @@ import java.util.Set;
 /** Runs hooks as child processes of the agent, for tests and the quickstart. See {@link ChildProcessUnit}. */
 public final class ChildProcessHooks implements Hooks {
 
-    private static final int MOST_BYTES = 64 << 10;
+    private static final int MAX_READ_BYTES = 64 << 10;
 
-    private final HookDirectory files;
+    private final HookDirectory hookDirectory;
     private final DetachedProcesses processes;
     private final Path output;
 
@@ -32,7 +32,7 @@ public final class ChildProcessHooks implements Hooks {
         try {
             Path state = Files.createDirectories(stateDirectory).toRealPath();
             int uid = ReadAccess.effectiveUid();
-            this.files = new HookDirectory(directory.toAbsolutePath(), uid == 0 ? Set.of(0) : Set.of(0, uid));
+            this.hookDirectory = new HookDirectory(directory.toAbsolutePath(), uid == 0 ? Set.of(0) : Set.of(0, uid));
             this.processes = new DetachedProcesses("the hook", "HOOK_BY_ETCD_AGENT_IN", state);
             this.output = state.resolve("hook.output");
         } catch (IOException e) {
@@ -42,14 +42,14 @@ public final class ChildProcessHooks implements Hooks {
 
     @Override
     public Optional<String> blocker(String name) {
-        return files.blocker(name);
+        return hookDirectory.blocker(name);
     }
 
     @Override
     public RunningHook start(String name) throws UnitException {
-        Optional<String> obstacle = blocker(name);
-        if (obstacle.isPresent()) {
-            throw new UnitException(obstacle.get());
+        Optional<String> blocker = blocker(name);
+        if (blocker.isPresent()) {
+            throw new UnitException(blocker.get());
         }
         try {
             List<ProcessRef> running = processes.findRunning();
@@ -58,8 +58,8 @@ public final class ChildProcessHooks implements Hooks {
                         + running.get(0).pid());
             }
             Files.deleteIfExists(output);
-            Path file = files.directory().resolve(name);
-            return new DirectStep(name, Optional.of(processes.start(file, Path.of("/"), Map.of(), output)));
+            Path file = hookDirectory.directory().resolve(name);
+            return new ChildProcessHook(name, Optional.of(processes.start(file, Path.of("/"), Map.of(), output)));
         } catch (IOException e) {
             throw new UnitException("Cannot start hook " + name + ": " + e.getMessage(), e);
         }
@@ -68,18 +68,18 @@ public final class ChildProcessHooks implements Hooks {
     /** {@inheritDoc} A hook that has exited is not found, because only its parent gets the exit status. */
     @Override
     public Optional<RunningHook> findRunning(String name) throws UnitException {
-        RunningHook step = new DirectStep(name, Optional.empty());
-        return step.result().isPresent() ? Optional.empty() : Optional.of(step);
+        RunningHook hook = new ChildProcessHook(name, Optional.empty());
+        return hook.result().isPresent() ? Optional.empty() : Optional.of(hook);
     }
 
-    private final class DirectStep implements RunningHook {
+    private final class ChildProcessHook implements RunningHook {
 
         private final String name;
         private final Optional<ProcessRef> child;
         private long position;
 
         /** Creates a handle. {@code child} is empty if a previous agent process started the hook. */
-        DirectStep(String name, Optional<ProcessRef> child) {
+        ChildProcessHook(String name, Optional<ProcessRef> child) {
             this.name = name;
             this.child = child;
         }
@@ -92,19 +92,19 @@ public final class ChildProcessHooks implements Hooks {
         /** {@inheritDoc} An incomplete line is withheld until it is complete or the hook has exited. */
         @Override
         public List<String> readNewLines() throws UnitException {
-            boolean complete = result().isPresent();
+            boolean finished = result().isPresent();
             try (RandomAccessFile file = new RandomAccessFile(output.toFile(), "r")) {
                 file.seek(position);
-                byte[] bytes = new byte[MOST_BYTES];
+                byte[] bytes = new byte[MAX_READ_BYTES];
                 int length = Math.max(0, file.read(bytes));
-                int whole = length;
-                while (whole > 0 && bytes[whole - 1] != '\n') {
-                    whole--;
+                int completeLinesLength = length;
+                while (completeLinesLength > 0 && bytes[completeLinesLength - 1] != '\n') {
+                    completeLinesLength--;
                 }
-                boolean all = length < MOST_BYTES ? complete : whole == 0;
-                int told = all ? length : whole;
-                position += told;
-                return new String(bytes, 0, told, StandardCharsets.UTF_8)
+                boolean includePartialLine = length < MAX_READ_BYTES ? finished : completeLinesLength == 0;
+                int consumed = includePartialLine ? length : completeLinesLength;
+                position += consumed;
+                return new String(bytes, 0, consumed, StandardCharsets.UTF_8)
                         .lines()
                         .map(Hooks::sanitize)
                         .toList();
@@ -126,20 +126,21 @@ public final class ChildProcessHooks implements Hooks {
                 throw new UnitException(
                         "Cannot determine whether hook " + name + " is still running: " + e.getMessage(), e);
             }
-            int exit = child.flatMap(ProcessRef::exitStatus).orElse(-1);
-            if (exit == 0) {
+            int exitStatus = child.flatMap(ProcessRef::exitStatus).orElse(-1);
+            if (exitStatus == 0) {
                 return Optional.of(new HookResult(true, "exit status 0"));
             }
-            String words = exit < 0
+            String description = exitStatus < 0
                     ? "exit status unknown because the agent was restarted"
-                    : "exit status " + exit + (exit > 128 ? ", killed by signal " + (exit - 128) : "");
-            return Optional.of(new HookResult(false, words + " (output: " + output + ")"));
+                    : "exit status " + exitStatus
+                            + (exitStatus > 128 ? ", killed by signal " + (exitStatus - 128) : "");
+            return Optional.of(new HookResult(false, description + " (output: " + output + ")"));
         }
 
         @Override
-        public void stop(Duration deadline) throws UnitException {
+        public void stop(Duration timeout) throws UnitException {
             try {
-                processes.terminate(child, deadline);
+                processes.terminate(child, timeout);
             } catch (IOException e) {
                 throw new UnitException("Cannot stop hook " + name + ": " + e.getMessage(), e);
             }

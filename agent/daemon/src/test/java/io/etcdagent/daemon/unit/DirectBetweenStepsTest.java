@@ -61,7 +61,7 @@ class DirectBetweenStepsTest {
     @ParameterizedTest
     @CsvSource({
         "/bin/sh, exit 3, exit status 3 (",
-        "/bin/sh, kill -KILL $$, 'exit status 137, for a process ended by signal 9 ('",
+        "/bin/sh, kill -KILL $$, 'exit status 137, killed by signal 9 ('",
         "/no-such-shell, exit 3, exit status 12"
     })
     void result_failedHook_reportsCauseAndOutputFile(String shell, String script, String expectedPrefix)
@@ -72,7 +72,7 @@ class DirectBetweenStepsTest {
 
         assertFalse(result.succeeded());
         assertTrue(result.message().startsWith(expectedPrefix), result.message());
-        assertTrue(result.message().contains(state().resolve("between.output").toString()), result.message());
+        assertTrue(result.message().contains(state().resolve("hook.output").toString()), result.message());
     }
 
     @Test
@@ -184,7 +184,7 @@ class DirectBetweenStepsTest {
 
     private List<ProcessRef> processes() throws IOException {
         Path state = Files.createDirectories(directory.resolve("state")).toRealPath();
-        return new DetachedProcesses("the step", "STEP_BY_ETCD_AGENT_IN", state).findRunning();
+        return new DetachedProcesses("the hook", "HOOK_BY_ETCD_AGENT_IN", state).findRunning();
     }
 
     private static HookResult awaitResult(RunningHook hook) {
