@@ -292,7 +292,7 @@ END
     expect_config_output "reads name and address from the running process" "http://$address:2379.*etcd: name +epsilon"
     expect_no_config_output "does not report etcd's defaults" 'etcd: name +default|listens? on localhost'
     on_host host1 systemctl stop etcd
-    expect_config_output "reports the wrapper script while etcd is stopped" 'etcd: name +not known +/opt/etcd may set it'
+    expect_config_output "reports the wrapper script while etcd is stopped" 'etcd: name +unknown +/opt/etcd may set it'
     expect_no_config_output "does not assume the default name" 'etcd: name +default'
 }
 

@@ -17,59 +17,49 @@ public enum Check {
     DISK_FREE(
             Unit.PERCENT,
             "10%",
-            "warn when less than this of the file system with etcd's data is free",
             "etcd exits when it cannot extend its log, 64 MiB at a time, and a defragmentation needs space for a"
                     + " second backend file."),
     QUOTA_USE(
             Unit.PERCENT,
             "80%",
-            "warn when the backend file uses more than this of its quota",
             "At the quota etcd raises the alarm NOSPACE, and the whole cluster rejects writes until an operator clears"
                     + " it; etcd's own rules alert at 95 %."),
     FRAGMENTATION(
             Unit.PERCENT,
             "50%",
-            "warn when more than this of a backend file over 100 MiB is free pages",
             "Free pages count against the quota, and are read and copied with every snapshot; etcd's own rules alert when"
                     + " less than half of a file of that size is in use."),
     FSYNC_LATENCY(
             Unit.SECONDS,
             "10ms",
-            "warn when the 99th percentile of etcd's fsync time for its log is longer",
             "No write is acknowledged before a quorum has it on disk; etcd's documentation recommends less than"
                     + " 10 ms."),
     COMMIT_LATENCY(
             Unit.SECONDS,
             "25ms",
-            "warn when the 99th percentile of the time for a commit to the backend file is longer",
             "Reads and writes wait for a running commit; etcd's documentation recommends less than 25 ms."),
     LEADER_CHANGES(
             Unit.COUNT,
             "3",
-            "warn after more leader changes than this in an hour",
             "Without a leader nothing can be written; a rolling restart causes one or two changes, and etcd's own"
                     + " rules alert at four."),
     RAFT_LAG(
             Unit.COUNT,
             "1000",
-            "warn when a member is more entries than this behind the leader",
             "etcd rejects requests when it is 5000 entries behind; at 1000 no other member is stopped (gate"
                     + " caught-up)."),
     CERTIFICATE_EXPIRY(
             Unit.SECONDS,
             "7d",
-            "warn when a certificate that etcd or the agent uses or trusts expires in less time",
             "Once it has expired, members and clients can no longer connect; a week leaves time to renew it."),
     OPEN_FILES(
             Unit.PERCENT,
             "80%",
-            "warn when etcd has more than this of its allowed files open",
             "Each client needs one. With none left, etcd accepts no connections and cannot create its next log file;"
                     + " etcd itself warns at 80 %."),
     PROGRAM_REPLACED(
             Unit.COUNT,
             "0",
-            "",
             "The next start of etcd, even after a crash or a reboot, runs the program on the disk: an unplanned"
                     + " upgrade of one member.");
 
@@ -95,13 +85,11 @@ public enum Check {
 
     private final Unit unit;
     private final String defaultThreshold;
-    private final String help;
     private final String rationale;
 
-    Check(Unit unit, String defaultThreshold, String help, String rationale) {
+    Check(Unit unit, String defaultThreshold, String rationale) {
         this.unit = unit;
         this.defaultThreshold = defaultThreshold;
-        this.help = help;
         this.rationale = rationale;
     }
 
@@ -129,11 +117,6 @@ public enum Check {
         return defaultThreshold;
     }
 
-    /** What the setting of the threshold does, in words that the default follows; empty if there is no such setting. */
-    public String help() {
-        return help;
-    }
-
     /** Why the default is what it is. */
     public String rationale() {
         return rationale;
@@ -141,7 +124,7 @@ public enum Check {
 
     /** Whether an operator can set the threshold, or turn the check off. */
     boolean isConfigurable() {
-        return !help.isEmpty();
+        return this != PROGRAM_REPLACED;
     }
 
     /**

@@ -35,15 +35,17 @@ public enum Setting {
     REMOTE_INSPECT("", "Clients that may also read the data in etcd. Same format as ETCD_AGENT_REMOTE_OBSERVE."),
     REMOTE_OPERATE("", "Clients with full access. Same format as ETCD_AGENT_REMOTE_OBSERVE."),
     METRICS_LISTEN("", "Loopback address that serves /metrics without TLS to all local users, such as 127.0.0.1:2391."),
-    WARN_DISK_FREE(Check.DISK_FREE),
-    WARN_QUOTA_USE(Check.QUOTA_USE),
-    WARN_FRAGMENTATION(Check.FRAGMENTATION),
-    WARN_FSYNC_LATENCY(Check.FSYNC_LATENCY),
-    WARN_COMMIT_LATENCY(Check.COMMIT_LATENCY),
-    WARN_LEADER_CHANGES(Check.LEADER_CHANGES),
-    WARN_RAFT_LAG(Check.RAFT_LAG),
-    WARN_CERTIFICATE_EXPIRY(Check.CERTIFICATE_EXPIRY),
-    WARN_OPEN_FILES(Check.OPEN_FILES),
+    WARN_DISK_FREE(Check.DISK_FREE, "Minimum free space on the file system of etcd's data directory."),
+    WARN_QUOTA_USE(Check.QUOTA_USE, "Maximum size of the database file, relative to its quota."),
+    WARN_FRAGMENTATION(Check.FRAGMENTATION, "Maximum share of free pages in a database file larger than 100 MiB."),
+    WARN_FSYNC_LATENCY(Check.FSYNC_LATENCY, "Maximum p99 latency of WAL fsync."),
+    WARN_COMMIT_LATENCY(Check.COMMIT_LATENCY, "Maximum p99 latency of commits to the database file."),
+    WARN_LEADER_CHANGES(Check.LEADER_CHANGES, "Maximum number of leader changes per hour."),
+    WARN_RAFT_LAG(Check.RAFT_LAG, "Maximum number of Raft entries that a member may lag behind the leader."),
+    WARN_CERTIFICATE_EXPIRY(
+            Check.CERTIFICATE_EXPIRY,
+            "Minimum remaining validity of the certificates that etcd and the agent use or trust."),
+    WARN_OPEN_FILES(Check.OPEN_FILES, "Maximum number of files that etcd has open, relative to its limit."),
     LOG_LEVEL("info", "Log level: error, warn, info or debug.");
 
     static final String VARIABLE_PREFIX = "ETCD_AGENT_";
@@ -56,9 +58,9 @@ public enum Setting {
         this.help = help;
     }
 
-    /** The threshold of a health check. */
-    Setting(Check check) {
-        this(check.defaultThreshold(), check.help() + "; off for never. " + check.rationale());
+    /** Creates the setting for the warning threshold of a health check. */
+    Setting(Check check, String help) {
+        this(check.defaultThreshold(), help + " " + check.rationale() + " Use 'off' to disable the warning.");
     }
 
     public String variable() {
