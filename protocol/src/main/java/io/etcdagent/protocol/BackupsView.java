@@ -7,7 +7,6 @@ import org.jspecify.annotations.Nullable;
 /**
  * The response to {@code GET /v1/backups}.
  *
- *
  * @param intervalSeconds the backup interval, or null if no backups are scheduled
  * @param latest the latest backup of the cluster, or null if none is recorded
  * @param backups the backups on this node, latest first
@@ -29,7 +28,6 @@ public record BackupsView(
 
     /**
      * A backup on this node.
-     *
      *
      * @param revision the latest revision in the backup
      */

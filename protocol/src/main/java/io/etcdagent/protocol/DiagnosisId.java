@@ -1,7 +1,8 @@
 package io.etcdagent.protocol;
 
 /**
- * Identifies a diagnosis. Wire names are stable across versions. Messages carry them as strings, so that a client can still display a diagnosis that was added in a later version of the agent.
+ * Identifies a diagnosis. Wire names are stable across versions. Messages carry them as strings, so that a client can
+ * still display a diagnosis that was added in a later version of the agent.
  */
 public enum DiagnosisId implements WireEnum {
     // The unit

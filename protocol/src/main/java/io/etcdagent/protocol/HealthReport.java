@@ -135,7 +135,7 @@ public record HealthReport(
      *
      * @param kind {@code systemd}, or {@code child-process} in tests and the quickstart
      * @param activeState the systemd ActiveState, such as active, activating, inactive or failed
-     * @param invocationId the systemd invocationId ID, which changes on every start
+     * @param invocationId the systemd invocation ID, which changes on every start
      * @param since the time of the last state change, if available
      * @param mainPid the main process ID, or 0 if no process is running
      */

@@ -78,29 +78,11 @@ public record InspectLine(
     /**
      * Statistics for the keys under a prefix.
      *
-     * <<<<<<< ours
-     * @param prefix its bytes, in base64
-     * @param depth how many levels the prefix is below the requested one, which has 0
-     * @param keys how many keys there are
-     * @param bytes the size of keys and values together
-     * @param maxModRevision the revision of the newest write to any of them
-     * @param mergedTables how many small tables within the prefix are combined here, because they are not listed one by one;
-     *     absent for a single table
-     * ||||||| base
-     * @param prefix its bytes, in base64
-     * @param depth how many levels the prefix is below the requested one, which has 0
-     * @param keys how many keys there are
-     * @param bytes the size of keys and values together
-     * @param newestRevision the revision of the newest write to any of them
-     * @param folded how many small tables within the prefix are combined here, because they are not listed one by one;
-     *     absent for a single table
-     * =======
      * @param prefix the base64-encoded prefix
      * @param depth the number of levels below the requested prefix
      * @param keys the number of keys
      * @param bytes the total size of the keys and values
      * @param mergedTables the number of small tables merged into this entry, or null for a single table
-     * >>>>>>> theirs
      */
     @Json
     public record TableView(

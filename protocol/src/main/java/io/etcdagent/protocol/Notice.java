@@ -26,7 +26,7 @@ public record Notice(String summary, List<String> details, List<NextStep> next) 
         return new Notice(summary, List.of(), List.of());
     }
 
-    /** Returns a copy with one more detail. Accepts an exception message, and adds the final period if it is missing. */
+    /** Returns a copy with one more detail, adding a final period if needed, as for an exception message. */
     public Notice withDetail(String detail) {
         return new Notice(summary, append(details, detail.endsWith(".") ? detail : detail + "."), next);
     }

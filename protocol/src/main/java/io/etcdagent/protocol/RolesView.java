@@ -16,7 +16,7 @@ public record RolesView(List<RoleView> roles) {
      *
      * @param access {@code read}, {@code write} or {@code readwrite}
      * @param key the first key, base64-encoded
-     * @param rangeEnd the exclusive rangeEnd of the range, base64-encoded. Empty for a single key, or a zero byte for an
+     * @param rangeEnd the exclusive end of the range, base64-encoded. Empty for a single key, or a zero byte for an
      *     unbounded range
      */
     @Json

@@ -9,7 +9,6 @@ import org.jspecify.annotations.Nullable;
  * The state of a rollout. {@code GET /v1/rollouts/current/events} sends one after each change. See {@link
  * RolloutRequest} for the options.
  *
- *
  * @param pause the details of the pause, or null unless the rollout is paused
  * @param notes notes on the maintenance window and on membership changes since the start
  * @param gates for a dry run, the current result of every gate

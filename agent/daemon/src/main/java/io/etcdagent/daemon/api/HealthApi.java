@@ -197,7 +197,8 @@ public final class HealthApi implements AgentApi.Health {
     }
 
     /**
-     * Returns the reason why the disruption record degrades the cluster, if it does. A record blocks all other restarts, so it counts even if every member is healthy.
+     * Returns the reason why the disruption record degrades the cluster, if it does. A record blocks all other
+     * restarts, so it counts even if every member is healthy.
      */
     static Optional<String> disruptionReason(CachedDisruption cached, Duration staleAfter) {
         CachedDisruption.State state = cached.state();
