@@ -51,10 +51,6 @@ public enum ProblemType implements WireEnum {
         return Problem.of(uri(), title, status, detail, null);
     }
 
-    public Problem toProblem(String detail, List<GateView> gates) {
-        return Problem.of(uri(), title, status, detail, List.copyOf(gates));
-    }
-
     /** Returns a problem that carries the notice and uses its text as the detail. */
     public Problem toProblem(Notice notice, List<GateView> failedGates, Optional<ConflictView> conflict) {
         return new Problem(

@@ -163,7 +163,9 @@ public final class FakeAgentApi
         startCalls.add(new StartCall(request, key, caller));
         if (request.allowOutage()) {
             throw new ApiException(ProblemType.REFUSED_BY_GATE.toProblem(
-                    "Member etcd-1 (7c37f7dc10558fae) was not stopped.", List.of(Samples.FAILED_GATE)));
+                    Notice.of("Member etcd-1 (7c37f7dc10558fae) was not stopped."),
+                    List.of(Samples.FAILED_GATE),
+                    Optional.empty()));
         }
         return Samples.operation(OperationState.RUNNING, "waiting for the lock");
     }
