@@ -220,7 +220,7 @@ class AgentRoutesTest {
         Curl.Result response = server.curl(HOST + "/v1/gates");
 
         Problem problem = assertProblem(response, ProblemType.INTERNAL_ERROR);
-        assertTrue(problem.detail().matches(".*ID [0-9a-f]{8}: .*"), problem.detail());
+        assertTrue(problem.detail().matches(".*\\(ID [0-9a-f]{8}\\).*"), problem.detail());
         assertFalse(response.body().contains("secret") || response.body().contains("IllegalState"), response.body());
     }
 
